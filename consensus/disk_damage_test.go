@@ -177,8 +177,8 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != ExitState) {
 			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, ExitState)
 		}
-		if !strings.Contains(err.Error(), "data") || !strings.Contains(err.Error(), "new id") && !strings.Contains(err.Error(), "another directory") && !strings.Contains(err.Error(), "empty directory") &&
-			!strings.Contains(err.Error(), "version of hutong") && !strings.Contains(err.Error(), "a newer release") {
+		if !strings.Contains(err.Error(), "data") || (!strings.Contains(err.Error(), "new id") && !strings.Contains(err.Error(), "another directory") && !strings.Contains(err.Error(), "empty directory") &&
+			!strings.Contains(err.Error(), "version of hutong") && !strings.Contains(err.Error(), "a newer release")) {
 			t.Errorf("Open(%s %s) = %v, want the place and the remedy", path, what, err)
 		}
 		time.Sleep(10 * time.Second) // a pending timer keeps the refused database in memory, and thousands of them fill gigabytes

@@ -63,7 +63,7 @@ func TestEachStepOfANodeFails(t *testing.T) {
 	}
 	for kind, times := range whole.steps {
 		for n := 1; n <= times; n++ {
-			if !tier.Long && (n == 3 || n == 2 && follows(kind, n) != ends) {
+			if !tier.Long && (n == 3 || (n == 2 && follows(kind, n) != ends)) {
 				n = times // or near the end, since runs differ in length
 			}
 			for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {

@@ -77,7 +77,7 @@ func (r *Registry) submit(ctx context.Context, q any) (state.Reply, error) {
 		if unknown || last == nil {
 			last = err
 		}
-		retry := errors.Is(err, state.ErrNoLeader) || unknown && row.idempotent(q)
+		retry := errors.Is(err, state.ErrNoLeader) || (unknown && row.idempotent(q))
 		if !retry || time.Now().After(deadline) || !r.core.Supervisor().Sleep(ctx, pollInterval) {
 			return reply, last
 		}

@@ -174,7 +174,7 @@ func TestJoinRefuses(t *testing.T) {
 			m := n5
 			spoil(&m)
 			err := leader.Cluster().Join(ctx, good, m)
-			if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.MemberExists && r.Code != trust.BadToken {
+			if r, ok := trust.AsRefusal(err); !ok || (r.Code != trust.MemberExists && r.Code != trust.BadToken) {
 				t.Errorf("Join(%s) = %v, want a refusal", name, err)
 			}
 		}

@@ -51,7 +51,7 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 				t.Errorf("clock off by %s (known %v): Health().Clock = %q", test.behind, test.known, doubt)
 			}
 			_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("o" + test.behind.String() + "x")})
-			if want := trust.RefusalCode(""); test.signs && err != nil || !test.signs && codeOf(err) != trust.NotReady {
+			if want := trust.RefusalCode(""); (test.signs && err != nil) || (!test.signs && codeOf(err) != trust.NotReady) {
 				t.Errorf("clock off by %s: AppendEvents() = %v, want %q", test.behind, err, want)
 			}
 			if !test.signs && !strings.Contains(err.Error(), "signs nothing") {

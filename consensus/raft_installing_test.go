@@ -42,7 +42,7 @@ func TestInstalling(t *testing.T) {
 					bad = bad[:at]
 				}
 				s := create()
-				if _, err := s.Write(bad); err != nil || spoil && at%2 == 0 {
+				if _, err := s.Write(bad); err != nil || (spoil && at%2 == 0) {
 					s.Cancel()
 				} else if err := s.Close(); err == nil && at > 0 {
 					t.Errorf("Close() with byte %d spoilt=%v = nil, want an error", at, spoil)

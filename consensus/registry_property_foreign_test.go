@@ -247,7 +247,7 @@ func (d *driver) takeBack(t *rapid.T) {
 	d.propose(&state.StartRecovery{Now: d.tick(t, 0), Problem: "asking"}, applied)
 	l := consensustest.Must(list.Read(d.lostList))
 	want := applied
-	if d.lost.Epoch != entry.Epoch || q.Head != nil && q.Head.Epoch == d.lost.Epoch && q.Head.Sequence > d.lost.Sequence {
+	if d.lost.Epoch != entry.Epoch || (q.Head != nil && q.Head.Epoch == d.lost.Epoch && q.Head.Sequence > d.lost.Sequence) {
 		want = refused
 	}
 	d.propose(&state.AcceptUpdate{

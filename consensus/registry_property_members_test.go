@@ -60,7 +60,7 @@ func (d *driver) enroll(t *rapid.T) {
 	_, known := d.members[c.Member.ID]
 	clash := false
 	for _, o := range d.members {
-		clash = clash || !o.Removed && (o.Address == c.Member.Address || o.Peer == c.Member.Peer || o.P2P == c.Member.P2P)
+		clash = clash || (!o.Removed && (o.Address == c.Member.Address || o.Peer == c.Member.Peer || o.P2P == c.Member.P2P))
 	}
 	want := applied
 	switch {

@@ -46,7 +46,7 @@ func checkStep(t *rapid.T, before, after belief) {
 		t.Fatalf("newest %s, applied %d after %s, %d: want both to rise", b.Newest, b.Applied, a.Newest, a.Applied)
 	}
 	if a.National != nil && (b.National == nil || b.National.Sequence < a.National.Sequence ||
-		b.National.Sequence == a.National.Sequence && b.National.Digest != a.National.Digest) {
+		(b.National.Sequence == a.National.Sequence && b.National.Digest != a.National.Digest)) {
 		t.Fatalf("the national list went from %d to another one that is not above it", a.National.Sequence)
 	}
 	for _, code := range a.Codes() {
@@ -86,13 +86,13 @@ func checkStep(t *rapid.T, before, after belief) {
 func checkNoRollback(t *rapid.T, p, q *registry.Province) {
 	if l := p.List; l != nil {
 		m := q.List
-		if m == nil || m.Epoch < l.Epoch || m.Epoch == l.Epoch && (m.Number < l.Number || m.Number == l.Number && m.Digest != l.Digest) {
+		if m == nil || m.Epoch < l.Epoch || (m.Epoch == l.Epoch && (m.Number < l.Number || (m.Number == l.Number && m.Digest != l.Digest))) {
 			t.Fatalf("the trust list of %s fell from (%d, %d)", p.Code, l.Epoch, l.Number)
 		}
 	}
 	if h := p.Head; h != nil {
 		g := q.Head
-		if g == nil || g.Epoch < h.Epoch || g.Epoch == h.Epoch && (g.Sequence < h.Sequence || g.Sequence == h.Sequence && g.Digest != h.Digest) {
+		if g == nil || g.Epoch < h.Epoch || (g.Epoch == h.Epoch && (g.Sequence < h.Sequence || (g.Sequence == h.Sequence && g.Digest != h.Digest))) {
 			t.Fatalf("the head of %s fell from (%d, %d)", p.Code, h.Epoch, h.Sequence)
 		}
 	}
@@ -186,7 +186,7 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 		}
 		recorded = leaf.Recorded
 		if h := p.Head; h != nil && h.Epoch == p.Entry.Epoch {
-			if pinned := uint64(i) < h.Log.Size; pinned && recorded > h.Issued || !pinned && recorded < h.Issued {
+			if pinned := uint64(i) < h.Log.Size; (pinned && recorded > h.Issued) || (!pinned && recorded < h.Issued) {
 				t.Fatalf("leaf %d of %s was recorded %s, its head %d over %d leaves issued %s", i, p.Code, recorded, h.Sequence, h.Log.Size, h.Issued)
 			}
 		}
@@ -260,7 +260,7 @@ func agree(t *rapid.T, heads []*head.Document, h *head.Document) {
 			a, b = b, a
 		}
 		if a.Sequence == b.Sequence || b.TrustList.Number < a.TrustList.Number || b.Log.Size < a.Log.Size || b.Issued < a.Issued ||
-			b.Log.Size == a.Log.Size && b.Log.Root != a.Log.Root {
+			(b.Log.Size == a.Log.Size && b.Log.Root != a.Log.Root) {
 			t.Fatalf("heads %d and %d of %s contradict each other", a.Sequence, b.Sequence, h.Province)
 		}
 	}

@@ -143,7 +143,7 @@ func checkSame(t *rapid.T, what string, a, b *bareReplica) {
 
 func differ(a, b *registry.View) string {
 	switch {
-	case (a.National == nil) != (b.National == nil) || a.National != nil && a.National.Digest != b.National.Digest:
+	case (a.National == nil) != (b.National == nil) || (a.National != nil && a.National.Digest != b.National.Digest):
 		return "national list"
 	case a.Contested != b.Contested || a.Newest != b.Newest || a.Applied != b.Applied:
 		return "contested, newest or applied"
@@ -157,9 +157,9 @@ func differ(a, b *registry.View) string {
 		switch {
 		case p.Log != q.Log:
 			return "log of " + string(code)
-		case (p.Head == nil) != (q.Head == nil) || p.Head != nil && p.Head.Digest != q.Head.Digest:
+		case (p.Head == nil) != (q.Head == nil) || (p.Head != nil && p.Head.Digest != q.Head.Digest):
 			return "head of " + string(code)
-		case (p.List == nil) != (q.List == nil) || p.List != nil && p.List.Digest != q.List.Digest:
+		case (p.List == nil) != (q.List == nil) || (p.List != nil && p.List.Digest != q.List.Digest):
 			return "list of " + string(code)
 		case (p.Equivocation == nil) != (q.Equivocation == nil):
 			return "proof against " + string(code)

@@ -121,7 +121,7 @@ func (o *others) QueryHeads(context.Context, bool) []HeadReport {
 
 // later reports whether a is newer than b, or a different head with the same number.
 func later(a, b *head.Document) bool {
-	return a.Digest != b.Digest && (a.Epoch > b.Epoch || a.Epoch == b.Epoch && a.Sequence >= b.Sequence)
+	return a.Digest != b.Digest && (a.Epoch > b.Epoch || (a.Epoch == b.Epoch && a.Sequence >= b.Sequence))
 }
 
 // bring gives a leader the missing part of its log.

@@ -46,7 +46,7 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 			for _, left := range []*vfs.MemFS{disk, disk.CrashClone(vfs.CrashCloneCfg{}), disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})} {
 				_, e := verifyFile(left, "saved")
 				there := !errors.Is(e, fs.ErrNotExist)
-				if there && e != nil || !there && err == nil {
+				if (there && e != nil) || (!there && err == nil) {
 					t.Errorf("%s %s: SaveBackup() = %v, and the file: %v, want none or a whole one, and one where nothing was wrong", hit, fault, err, e)
 				}
 				if there {

@@ -296,11 +296,11 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 	}
 	if from.view != nil && from.view.National != nil {
 		a, b := from.view, to.view
-		if b.National.Sequence < a.National.Sequence || b.National.Sequence == a.National.Sequence && b.National.Digest != a.National.Digest {
+		if b.National.Sequence < a.National.Sequence || (b.National.Sequence == a.National.Sequence && b.National.Digest != a.National.Digest) {
 			fail("the national list fell, or was replaced under its number")
 		}
 		was, is := a.Provinces[foreign], b.Provinces[foreign]
-		if was.Head != nil && (is.Head == nil || is.Head.Epoch < was.Head.Epoch || is.Head.Epoch == was.Head.Epoch && is.Head.Sequence < was.Head.Sequence) {
+		if was.Head != nil && (is.Head == nil || is.Head.Epoch < was.Head.Epoch || (is.Head.Epoch == was.Head.Epoch && is.Head.Sequence < was.Head.Sequence)) {
 			fail("the head was rolled back")
 		}
 		same := is.Entry.Epoch == was.Entry.Epoch

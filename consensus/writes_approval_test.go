@@ -48,7 +48,7 @@ func changes(status statuslog.Status, subjects ...byte) (events []statuslog.Even
 
 func (o office) want(what string, err error, code trust.RefusalCode) {
 	o.Helper()
-	if code == "" && err != nil || code != "" && codeOf(err) != code {
+	if (code == "" && err != nil) || (code != "" && codeOf(err) != code) {
 		o.Fatalf("%s = %v, want %q", what, err, code)
 	}
 }

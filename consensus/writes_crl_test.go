@@ -45,7 +45,7 @@ func TestCRLRollback(t *testing.T) {
 			if step.want == "" {
 				number++
 			}
-			if r, refused := trust.AsRefusal(err); (step.want == "") != (err == nil) || refused && r.Code != step.want {
+			if r, refused := trust.AsRefusal(err); (step.want == "") != (err == nil) || (refused && r.Code != step.want) {
 				t.Errorf("%s: AppendEvents = %v, want code %q", step.name, err, step.want)
 			}
 		}

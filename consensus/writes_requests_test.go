@@ -38,7 +38,7 @@ var (
 func permitTestTokens(cfg *Config) {
 	cfg.OfficerOf = officerOfToken
 	cfg.Permit = func(token, authority string) error {
-		if authority == "" && token == operatorToken || authority != "" && strings.HasPrefix(token, authority+"/") {
+		if (authority == "" && token == operatorToken) || (authority != "" && strings.HasPrefix(token, authority+"/")) {
 			return nil
 		}
 		return errors.New("unknown")

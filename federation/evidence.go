@@ -91,7 +91,7 @@ func (f *fetcher) acceptProof(ctx context.Context, proof evidence.Proof) error {
 // rootDiffers reports whether a fetch failed because the leaves did not match the pinned root or the held log is not its prefix.
 func rootDiffers(err error) bool {
 	var fetch *fetchError
-	return errors.Is(err, errOtherLog) || errors.As(err, &fetch) && refusalCode(fetch.last) == trust.RootMismatch
+	return errors.Is(err, errOtherLog) || (errors.As(err, &fetch) && refusalCode(fetch.last) == trust.RootMismatch)
 }
 
 // proveFork searches for the first leaf at which the log pinned by c differs from the held log. It requests only single leaves with

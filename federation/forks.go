@@ -99,7 +99,7 @@ func (s *claimSet) once(source peer.ID, digest trust.Digest, check func() error)
 		return nil
 	}
 	err := check()
-	if code := refusalCode(err); err == nil || code != "" && code != trust.NotReady {
+	if code := refusalCode(err); err == nil || (code != "" && code != trust.NotReady) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.settled = append(s.settled[max(0, len(s.settled)+1-maxClaims):], claim{source, digest})

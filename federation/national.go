@@ -49,7 +49,7 @@ func (f *fetcher) followNational(ctx context.Context, named head.NationalRef, so
 	if named.Sequence > f.nationalSequence() {
 		err = f.walkNational(ctx, named.Sequence, sources)
 	}
-	if err != nil && (refusalCode(err) == "" || refusalCode(err) == trust.Equivocation) || f.holdsNational(named) {
+	if (err != nil && (refusalCode(err) == "" || refusalCode(err) == trust.Equivocation)) || f.holdsNational(named) {
 		return err
 	}
 	for _, source := range sources {

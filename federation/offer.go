@@ -122,7 +122,7 @@ func (o *offerer) send(s network.Stream, list *national.Document) error {
 // list. Exchanges find the proofs of forks.
 func (o *offerer) firstLacking(held wire.Offer, list *national.Document) uint64 {
 	if held.Sequence > 0 {
-		if held.Digest == list.Previous && held.Sequence+1 == list.Sequence ||
+		if (held.Digest == list.Previous && held.Sequence+1 == list.Sequence) ||
 			o.fetcher.holdsNational(head.NationalRef{Sequence: held.Sequence, Digest: held.Digest}) {
 			return held.Sequence + 1
 		}

@@ -79,7 +79,7 @@ func readNames(t *testing.T) (known names, pages map[string]string) {
 	}
 	repository := os.DirFS("../..")
 	err := fs.WalkDir(repository, ".", func(file string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() && slices.Contains([]string{".git", "testdata", "bin", "findings"}, entry.Name()) {
+		if err != nil || (entry.IsDir() && slices.Contains([]string{".git", "testdata", "bin", "findings"}, entry.Name())) {
 			return cmp.Or(err, fs.SkipDir)
 		}
 		extension := path.Ext(file)
@@ -166,7 +166,7 @@ func (n *names) faults(page string) (faults []string) {
 // servesRoute reports whether a route of the product has this method, if one is given, and this path, or lies below it if it ends with "/".
 func servesRoute(route, method, path string) bool {
 	ownMethod, pattern, found := strings.Cut(route, " ")
-	if !found || method != "" && method != ownMethod {
+	if !found || (method != "" && method != ownMethod) {
 		return false
 	}
 	if strings.HasSuffix(path, "/") {

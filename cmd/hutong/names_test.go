@@ -70,7 +70,7 @@ func eachWrongName(root *cobra.Command, text string, report func(line int, fault
 		for _, at := range mention.FindAllStringIndex(line, -1) {
 			before, rest := line[:at[0]], line[at[0]+len("hutong"):]
 			isLine := commandStart.MatchString(before)
-			if !isLine && !strings.HasSuffix(before, " ") || strings.HasSuffix(before, `[]byte("`) { // a label in a key derivation
+			if (!isLine && !strings.HasSuffix(before, " ")) || strings.HasSuffix(before, `[]byte("`) { // a label in a key derivation
 				continue
 			}
 			for next := i + 1; strings.HasSuffix(rest, `\`) && next < len(lines); next++ {
@@ -80,7 +80,7 @@ func eachWrongName(root *cobra.Command, text string, report func(line int, fault
 				rest = rest[:end[0]]
 			}
 			words := strings.Fields(rest)
-			if len(words) == 0 || !isLine && subcommand(root, commandWord.FindString(words[0])) == nil {
+			if len(words) == 0 || (!isLine && subcommand(root, commandWord.FindString(words[0])) == nil) {
 				continue
 			}
 			mentions++
@@ -113,7 +113,7 @@ func wrongName(c *cobra.Command, words []string, code bool) string {
 			}
 			continue
 		}
-		if name != "" && (isGroup(c) || code && name == words[0] && takesNoArguments(c)) {
+		if name != "" && (isGroup(c) || (code && name == words[0] && takesNoArguments(c))) {
 			return fmt.Sprintf("%s has no command %s", c.CommandPath(), name)
 		}
 		break

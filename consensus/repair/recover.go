@@ -67,7 +67,7 @@ func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspe
 // undoInterrupted moves the original back if Recover crashed between its two renames. dir is then missing, or empty after a failed start.
 func undoInterrupted(files vfs.FS, dir string) error {
 	names, err := files.List(dir)
-	if len(names) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if len(names) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
 		return err
 	}
 	for _, suffix := range []string{datadir.Recovering, datadir.BeforeRecover} {

@@ -300,9 +300,9 @@ func rollback(current, next *registry.View) string {
 	}
 	for _, code := range current.Codes() {
 		switch c, n := current.Provinces[code], cmp.Or(next.Provinces[code], &registry.Province{}); {
-		case c.Head != nil && (n.Head == nil || n.Head.Epoch < c.Head.Epoch || n.Head.Epoch == c.Head.Epoch && n.Head.Sequence < c.Head.Sequence):
+		case c.Head != nil && (n.Head == nil || n.Head.Epoch < c.Head.Epoch || (n.Head.Epoch == c.Head.Epoch && n.Head.Sequence < c.Head.Sequence)):
 			return fmt.Sprintf("it would lower the head of %s below %d of epoch %d", code, c.Head.Sequence, c.Head.Epoch)
-		case c.List != nil && (n.List == nil || n.List.Epoch == c.List.Epoch && n.List.Number < c.List.Number):
+		case c.List != nil && (n.List == nil || (n.List.Epoch == c.List.Epoch && n.List.Number < c.List.Number)):
 			return fmt.Sprintf("it would lower the trust list of %s below version %d", code, c.List.Number)
 		case c.Local && n.Log.Size < c.Log.Size:
 			return fmt.Sprintf("it would drop leaves of the log of %s from %d on", code, n.Log.Size)

@@ -19,7 +19,7 @@ const ApprovalRequired trust.RefusalCode = "approval-required"
 // or a seal reaches all credentials under it. A correction undoes a final status, and a credential's expiry date decides
 // until when answers to queries call it valid.
 func NeedsApproval(e statuslog.Event) bool {
-	return e.Status.Final() || e.Corrects != nil || !e.Kind.OfFile() && (e.Kind != statuslog.KindCredential || !e.Expires.IsZero())
+	return e.Status.Final() || e.Corrects != nil || (!e.Kind.OfFile() && (e.Kind != statuslog.KindCredential || !e.Expires.IsZero()))
 }
 
 // A dayCount counts the events of one authority that had no second officer.
@@ -100,7 +100,7 @@ func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []s
 		lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
 		err = b.Scan(lower, upper, func(key, _ []byte) error {
 			logged, ok, err := readEvent(b, p.code, key, hidden)
-			found = found || ok && logged.Subject == e.Subject && logged.Status.Final()
+			found = found || (ok && logged.Subject == e.Subject && logged.Status.Final())
 			examined++
 			if err == nil && (found || examined > maxExamined) { // no valid event decides so long a history
 				return errEnough

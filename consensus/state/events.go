@@ -136,7 +136,7 @@ func countedEvent(r store.Reader, p *registry.Province, key []byte) (e statuslog
 // hidden reports whether the leaf at a position is staged or has never counted.
 func hidden(p *registry.Province, position uint64) bool {
 	why := p.NotCounting.Why(position)
-	return position >= p.Log.End || why != statuslog.Counts && !why.Voids()
+	return position >= p.Log.End || (why != statuslog.Counts && !why.Voids())
 }
 
 // visible reports whether readers get an event of a leaf that is not hidden. It marks the event as void if the leaf does not count.

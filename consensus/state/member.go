@@ -27,7 +27,7 @@ type Member struct {
 
 // clashes reports whether m and other share an address or, in old log entries, a libp2p identity.
 func (m Member) clashes(other Member) bool {
-	return m.Address == other.Address || m.Peer != "" && (m.Peer == other.Peer || m.P2P == other.P2P)
+	return m.Address == other.Address || (m.Peer != "" && (m.Peer == other.Peer || m.P2P == other.P2P))
 }
 
 // token is the stored form of a join token.

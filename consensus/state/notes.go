@@ -71,7 +71,7 @@ func claimNote(m *Machine, b *store.Batch, c *ClaimNote) error {
 	if err != nil {
 		return err
 	}
-	if c.Key.MayBeLost(m.recovery.loss) || c.Key.Expires < m.newest || held != nil && !bytes.Equal(held, c.Value) {
+	if c.Key.MayBeLost(m.recovery.loss) || c.Key.Expires < m.newest || (held != nil && !bytes.Equal(held, c.Value)) {
 		return trust.Refuse(Conflict, "the note has expired or has another value")
 	}
 	b.Set(c.Key.bytes(), c.Value)

@@ -68,7 +68,7 @@ type Proposal struct {
 
 // StatusAt returns the status at a time.
 func (p *Proposal) StatusAt(now trust.Time) ProposalStatus {
-	if p.Status == ProposalPending && now > p.Proposed+pendingLifetime || p.Status == ProposalApproved && now > p.Decided+approvedLifetime {
+	if (p.Status == ProposalPending && now > p.Proposed+pendingLifetime) || (p.Status == ProposalApproved && now > p.Decided+approvedLifetime) {
 		return ProposalExpired
 	}
 	return p.Status
@@ -162,7 +162,7 @@ func decideProposal(_ *Machine, b *store.Batch, c *DecideProposal) error {
 	switch from, to := p.StatusAt(c.Now), c.Status; {
 	case from == to, from == ProposalRecorded && to == ProposalApproved:
 		return nil
-	case from != ProposalPending || to != ProposalApproved && to != ProposalRejected:
+	case from != ProposalPending || (to != ProposalApproved && to != ProposalRejected):
 		return trust.Refuse(Conflict, "the proposal is %s", from)
 	case to == ProposalApproved && (c.Officer.Is(p.Proposer) || c.Officer.Name == "" || c.Officer.Machine):
 		return trust.Refuse(SameOfficer, "an officer other than the proposer must approve")

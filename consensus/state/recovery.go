@@ -266,7 +266,7 @@ func (p *province) raiseMinHead(b *store.Batch, h *head.Document) error {
 		}
 		return nil
 	}
-	if held || p.minHead != nil && p.minHead.Epoch == h.Epoch && p.minHead.Sequence >= h.Sequence {
+	if held || (p.minHead != nil && p.minHead.Epoch == h.Epoch && p.minHead.Sequence >= h.Sequence) {
 		return nil
 	}
 	p.minHead, p.dirty = h, true

@@ -123,7 +123,7 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 		counts := l.leafCount.facts != nil && !l.leafCount.notCounting.Has(leaf.Position) // after a compromise, no later lift counts
 		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
 			h := history{e.Authority, e.Kind, e.Subject, counts}
-			if n := lengths[h]; n > statuslog.MaxHistory || n == statuslog.MaxHistory && !e.Adverse() {
+			if n := lengths[h]; n > statuslog.MaxHistory || (n == statuslog.MaxHistory && !e.Adverse()) {
 				continue
 			}
 			lengths[h]++

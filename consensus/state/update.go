@@ -141,7 +141,7 @@ func (l *statusLog) pinnedLeaves(b *store.Batch, c *AcceptUpdate, h *head.Docume
 			return t, err
 		}
 	}
-	if l.staged != nil && (h.Log.Size < l.staged.Size() || h.Log.Size == base.Size() && base.Root() != h.Log.Root || end.Recorded > h.Issued) {
+	if l.staged != nil && (h.Log.Size < l.staged.Size() || (h.Log.Size == base.Size() && base.Root() != h.Log.Root) || end.Recorded > h.Issued) {
 		// The staged leaves belong to a different log.
 		if done, err := l.dropStaged(b); err != nil || !done {
 			return nil, cmp.Or(err, errStale)

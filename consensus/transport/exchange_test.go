@@ -27,7 +27,7 @@ func TestExchange(t *testing.T) {
 			}
 			err := exchange(q, func(p *raft.AppendEntriesRequest) (bool, error) {
 				end := last + uint64(len(p.Entries))
-				if p.PrevLogEntry != last || p.PrevLogTerm != 2*last || p.LeaderCommitIndex != end || end > last && p.Entries[0].Index != last+1 {
+				if p.PrevLogEntry != last || p.PrevLogTerm != 2*last || p.LeaderCommitIndex != end || (end > last && p.Entries[0].Index != last+1) {
 					t.Errorf("%s: the part after %d = %+v", name, last, p)
 				}
 				last = end

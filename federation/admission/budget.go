@@ -157,7 +157,7 @@ func (b *Budgets) Prune(a *Set) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for key := range b.of {
-		if key.id != "" && a.Peers[key.id] == nil || key.id == "" && !inUse[key.account] {
+		if (key.id != "" && a.Peers[key.id] == nil) || (key.id == "" && !inUse[key.account]) {
 			delete(b.of, key)
 		}
 	}

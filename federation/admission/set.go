@@ -94,7 +94,7 @@ func Derive(view *registry.View, own trust.Province, self peer.ID) *Set {
 		for _, p := range peers {
 			if id, err := peer.Decode(p.ID); err == nil {
 				barred[id] = true
-				a.Listed = a.Listed || id == self && code == own
+				a.Listed = a.Listed || (id == self && code == own)
 			}
 		}
 	}

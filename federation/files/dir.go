@@ -232,7 +232,7 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 // readBase reads a pending base, unless it was damaged and has not changed since.
 func (d *Directory) readBase(f *listed) (*delta.Manifest, error) {
 	info, err := os.Lstat(filepath.Join(d.path, f.file))
-	if err != nil || f.failed != nil && info.Size() == f.failed.Size() && info.ModTime().Equal(f.failed.ModTime()) {
+	if err != nil || (f.failed != nil && info.Size() == f.failed.Size() && info.ModTime().Equal(f.failed.ModTime())) {
 		return nil, ErrMissing
 	}
 	raw, err := d.read(f.file, f.name)

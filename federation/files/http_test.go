@@ -80,7 +80,7 @@ func TestStatusesOfAnUpstream(t *testing.T) {
 				return response, nil
 			})}
 			_, err := files.HTTP("https://upstream.example/", client, "secret").Fetch(t.Context(), name)
-			if (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
+			if (err == nil) != (test.want == "") || (err != nil && !strings.Contains(err.Error(), test.want)) {
 				t.Errorf("%v: Fetch() = %v, want %q", test.statuses, err, test.want)
 			}
 		})

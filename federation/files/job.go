@@ -102,7 +102,7 @@ func (j *job) accept(ctx context.Context) error {
 	if held.MissingLog != nil && h.Epoch < entry.Epoch {
 		return j.stagePinned(ctx, held)
 	}
-	if held.Local && view.Recovering == nil || h.Epoch < entry.Epoch {
+	if (held.Local && view.Recovering == nil) || h.Epoch < entry.Epoch {
 		return nil
 	}
 	if !isHeld {

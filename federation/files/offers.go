@@ -74,7 +74,7 @@ func (o *offer) add(s *step) {
 	for _, s := range o.steps {
 		size += s.Leaves.Bytes()
 	}
-	for len(o.steps) > maxSteps || len(o.steps) > 2 && size > maxStepBytes {
+	for len(o.steps) > maxSteps || (len(o.steps) > 2 && size > maxStepBytes) {
 		size -= o.steps[1].Leaves.Bytes()
 		o.steps = slices.Delete(o.steps, 1, 2)
 	}

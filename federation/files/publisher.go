@@ -134,7 +134,7 @@ func (p *Publisher) Run(ctx context.Context) error {
 			seen = next
 		}
 		switch news := seen.since(published); {
-		case news == urgent || news == headsOnly && overdue:
+		case news == urgent || (news == headsOnly && overdue):
 			p.publish(published, seen)
 			published, due = seen, nil
 		case due == nil && (news == headsOnly || err != nil):
@@ -282,7 +282,7 @@ func (p *Publisher) await(ctx context.Context, number uint64) ([]*edition, error
 func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 	n, err := delta.ParseName(name)
 	manifest := n.Kind == delta.KindBase || n.Kind == delta.KindDelta
-	if err != nil || manifest && n.Series != p.series {
+	if err != nil || (manifest && n.Series != p.series) {
 		return nil, ErrMissing
 	}
 	kept, err := p.await(ctx, n.Number)
@@ -293,7 +293,7 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 		return p.pointer(ctx)
 	case !manifest:
 		return p.parts.get(ctx, name, func() ([]byte, error) { return makePart(p.cfg.Registry, kept, n) })
-	case n.Number < kept[0].number || n.Kind == delta.KindDelta && n.Number == 0:
+	case n.Number < kept[0].number || (n.Kind == delta.KindDelta && n.Number == 0):
 		return nil, ErrMissing
 	}
 	e := kept[n.Number-kept[0].number]

@@ -58,7 +58,7 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 	unchanged := last.heard && slices.Equal(last.digests, report.digests)
 	behind := held.Head != nil && held.Head.Epoch == j.head.Epoch && held.Head.Log.Size < j.head.Log.Size
 	switch {
-	case !ok || unchanged && (behind || last.earlier == nil):
+	case !ok || (unchanged && (behind || last.earlier == nil)):
 		return nil
 	case len(j.Truncated) > 0 && held.Entry.Epoch == 1 && !held.Entry.InCompromisedEpoch():
 		return trust.Refuse(trust.Malformed, "truncated events in the first epoch")

@@ -199,7 +199,7 @@ func (u *upstream) note(advanced bool, err error) {
 	if isLive {
 		said = live.lastAnswer()
 	}
-	if advanced || isLive && err == nil {
+	if advanced || (isLive && err == nil) {
 		u.contact, u.notFresh = now, said.notFresh // an old file in a directory does not show that its source is running
 	}
 	if err != nil {

@@ -209,7 +209,7 @@ func (w *Writer) writeCopies(ctx context.Context, now time.Time) error {
 	slices.SortStableFunc(young, func(a, b *sending) int { return b.first.Compare(a.first) })
 	for i, s := range slices.Concat(young, all) {
 		due := now.Sub(s.last) >= min(max(s.last.Sub(s.first), baseInterval), copyInterval)
-		if !due || w.allowance <= 0 || i < len(young) && w.allowance <= share/2 {
+		if !due || w.allowance <= 0 || (i < len(young) && w.allowance <= share/2) {
 			continue
 		}
 		raw, err := w.cfg.Source.Fetch(ctx, s.name)

@@ -44,7 +44,7 @@ func (w wrapper) wrap(raw manet.Conn, server bool) manet.Conn {
 	secure := w.cfg.TLCP.Secure(raw, server, func(p trust.Province) { c.province = p })
 	c.Conn, c.handshake = secure, sync.OnceValue(func() error {
 		err := secure.Handshake()
-		if err == nil || errors.Is(err, net.ErrClosed) || server && errors.Is(err, io.EOF) { // the last is a port check
+		if err == nil || errors.Is(err, net.ErrClosed) || (server && errors.Is(err, io.EOF)) { // the last is a port check
 			return err
 		}
 		if server {

@@ -106,7 +106,7 @@ func (u *Use) Check() error {
 func checkUseReason(code string) error {
 	ok := code != "" && len(code) <= maxCode
 	for _, c := range []byte(code) {
-		ok = ok && (c == '-' || c >= 'a' && c <= 'z' || c >= '0' && c <= '9')
+		ok = ok && (c == '-' || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'))
 	}
 	if !ok {
 		return trust.Refuse(trust.Malformed, "reason of a record of use: want 1 to %d lowercase letters, digits and hyphens", maxCode)

@@ -14,7 +14,7 @@ func ValidHome(address string) bool {
 	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery+u.Fragment != "" {
 		return false
 	}
-	return u.Scheme == "https" || u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
+	return u.Scheme == "https" || (u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()))
 }
 
 func (m *Mirror) checkHome(p *problems) {

@@ -74,7 +74,7 @@ func checkCharset(p *problems, key, label string) {
 // BaseURL returns nil unless text is a web address to which a path can be appended.
 func BaseURL(text string) *url.URL {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(text, "?#") {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil || strings.ContainsAny(text, "?#") {
 		return nil
 	}
 	return u

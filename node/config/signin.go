@@ -50,7 +50,7 @@ func (o *OIDC) check(p *problems) {
 		p.add("api.oidc.clientID", "missing")
 	}
 	u, err := url.Parse(o.RedirectURL)
-	if err != nil || u.Host == "" || !strings.HasSuffix(u.Path, callback) || u.Scheme != "https" && (u.Scheme != "http" || u.Hostname() != "localhost") {
+	if err != nil || u.Host == "" || !strings.HasSuffix(u.Path, callback) || (u.Scheme != "https" && (u.Scheme != "http" || u.Hostname() != "localhost")) {
 		p.add("api.oidc.redirectURL", "%.60q, want https://HOST%s", o.RedirectURL, callback)
 	}
 	if len(o.Roles) == 0 {

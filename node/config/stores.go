@@ -67,7 +67,7 @@ func (s *Store) Covers(credentialType, issuer string) bool {
 // covers reports whether s keeps every licence that other keeps.
 func (s *Store) covers(other *Store) bool {
 	includes := func(all, some []string) bool {
-		return len(all) == 0 || len(some) > 0 && !slices.ContainsFunc(some, func(one string) bool { return !slices.Contains(all, one) })
+		return len(all) == 0 || (len(some) > 0 && !slices.ContainsFunc(some, func(one string) bool { return !slices.Contains(all, one) }))
 	}
 	return includes(s.Types, other.Types) && includes(s.Authorities, other.Authorities)
 }

@@ -83,7 +83,7 @@ func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct b
 		}
 	}
 	if conditional {
-		if len(ch.stated) != 1 || key != "" && key != in.Revision.String() {
+		if len(ch.stated) != 1 || (key != "" && key != in.Revision.String()) {
 			return nil, trust.Refuse(trust.Malformed, "revision: want one event, and no other %s", api.IdempotencyKey)
 		}
 		ch.key = in.Revision.String()

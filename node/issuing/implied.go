@@ -23,7 +23,7 @@ type change struct {
 
 // mayImply reports whether the log decides which events e stands for.
 func mayImply(e api.Event) bool {
-	return e.File != trust.Digest{} || e.LocalNumber != "" || e.Identifier != "" && (e.Subject != nil || statement.Version(e.Identifier) > 1)
+	return e.File != trust.Digest{} || e.LocalNumber != "" || (e.Identifier != "" && (e.Subject != nil || statement.Version(e.Identifier) > 1))
 }
 
 // states implements statement.Log for one authority.

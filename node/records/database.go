@@ -45,7 +45,7 @@ func (m *Manager) moveAndReport(ctx context.Context) {
 		m.database.failing = time.Now()
 		m.cfg.Logger.Warn("PostgreSQL fails; the records of use wait on the nodes", "error", err)
 	}
-	m.changed = m.changed || err == nil && !m.database.reached // the flush updates State
+	m.changed = m.changed || (err == nil && !m.database.reached) // the flush updates State
 	m.database.err, m.database.reached = err, m.database.reached || err == nil
 }
 

@@ -145,7 +145,7 @@ func joinGaps(gaps []api.UseGap, within period) []api.UseGap {
 	slices.SortFunc(gaps, func(a, b api.UseGap) int {
 		return cmp.Or(cmp.Compare(a.Province, b.Province), cmp.Compare(a.Cause, b.Cause), cmp.Compare(a.From, b.From))
 	})
-	for apart := trust.Time(1); apart == 1 || len(gaps) > maxGaps && apart < 1<<32; apart *= 16 {
+	for apart := trust.Time(1); apart == 1 || (len(gaps) > maxGaps && apart < 1<<32); apart *= 16 {
 		var joined []api.UseGap
 		for _, g := range gaps {
 			if n := len(joined) - 1; n >= 0 && joined[n].Province == g.Province && joined[n].Cause == g.Cause && g.From-joined[n].Until <= apart {

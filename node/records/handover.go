@@ -27,13 +27,13 @@ func (m *Manager) Leaving() bool {
 // is set, it instead refuses with trust.HoldsRecords if the member still has records or does not respond. After any failure it
 // tells the member to resume.
 func (m *Manager) HandOver(ctx context.Context, id string, lose bool, remove func() error) error {
-	if others := m.otherIDs(); len(others) == 0 || id != m.cfg.Node && !slices.Contains(others, id) {
+	if others := m.otherIDs(); len(others) == 0 || (id != m.cfg.Node && !slices.Contains(others, id)) {
 		return remove() // the last node and an unknown one are refused; one that never started has no records
 	}
 	left, err := call(ctx, m, id, callLeave, (*Manager).serveLeave, true)
 	m.note(left)
 	switch {
-	case lose || err == nil && len(left.Oldest) == 0:
+	case lose || (err == nil && len(left.Oldest) == 0):
 		err = remove()
 	case err != nil:
 		err = trust.Refuse(trust.HoldsRecords, "%s does not say whether it has records of use that exist nowhere else; start it, or accept their loss with --lose-records", id)

@@ -147,11 +147,11 @@ func (h *history) check(delivered bool) (lacking int) {
 		}
 		lacking = 0
 		for _, u := range h.made {
-			if n := times[u.Requester]; n == 1 || n == 0 && (u.Verifier == "" || u.Verifier == zj && !delivered) {
+			if n := times[u.Requester]; n == 1 || (n == 0 && (u.Verifier == "" || (u.Verifier == zj && !delivered))) {
 				continue
 			}
 			lacking++
-			if times[u.Requester] > 1 || delivered && h.safe[u.Requester] || !a.names(u.Verifier, u.Time, "") && (len(a.Missing) == 0 || delivered) {
+			if times[u.Requester] > 1 || (delivered && h.safe[u.Requester]) || (!a.names(u.Verifier, u.Time, "") && (len(a.Missing) == 0 || delivered)) {
 				h.t.Fatalf("at %s, %s shows record %s (%s, %s) %d times; gaps %v", present(), id, u.Requester, u.Verifier, u.Time, times[u.Requester], a.Gaps)
 			}
 		}

@@ -196,7 +196,7 @@ func TestUsesBadRequests(t *testing.T) {
 		`{"identifier":"` + apitest.Licence + `"}`:                                                   409, // the province names no subject key
 	} {
 		out := f.Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken, Kind: "application/json", Body: body})
-		if out.Code != status || strings.Contains(out.Body.String(), "secret") && !strings.Contains(body, `"secret":`) {
+		if out.Code != status || (strings.Contains(out.Body.String(), "secret") && !strings.Contains(body, `"secret":`)) {
 			t.Errorf("%s = %d %s, want %d", body, out.Code, out.Body, status)
 		}
 	}

@@ -186,7 +186,7 @@ func (m *Manager) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quot
 		return 0, err
 	}
 	defer done()
-	if m.Leaving() || kind == row.Verdicts && m.cfg.ClockInDoubt() { // a wrong clock would take good records for misdated
+	if m.Leaving() || (kind == row.Verdicts && m.cfg.ClockInDoubt()) { // a wrong clock would take good records for misdated
 		return 0, wire.ErrBusy
 	}
 	if !quota.admit(uses, m.cfg.senderOf, m.cfg.MaxBytes/share) {

@@ -33,7 +33,7 @@ func (h *Handler) askHome(ctx context.Context, t *route.AuditEntry, authority st
 	switch {
 	case !in.ValidAt.IsZero():
 		return nil, errOnlyNow
-	case view.Patterns().HoldsLive(kept) || p.Kind == pattern.Live && strings.Contains(kept, code):
+	case view.Patterns().HoldsLive(kept) || (p.Kind == pattern.Live && strings.Contains(kept, code)):
 		return nil, errStrayScan
 	}
 	q := query.CodeRequest{Code: []byte(code), Pattern: p.ID, Disclose: in.Disclose}.Query(query.Query{

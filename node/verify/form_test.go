@@ -49,7 +49,7 @@ func TestVerifyImage(t *testing.T) {
 	} {
 		var v verdict.Verdict
 		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: c.kind, Body: c.body}), &v)
-		if v.Result != c.result || c.want != "" && !v.Has(c.want) {
+		if v.Result != c.result || (c.want != "" && !v.Has(c.want)) {
 			t.Errorf("%s: %s %v, want %s %s", c.name, v.Result, v.Reasons, c.result, c.want)
 		}
 	}
@@ -115,7 +115,7 @@ func TestVerifyForm(t *testing.T) {
 		kind, body := form(t, c.parts...)
 		var v verdict.Verdict
 		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: body}), &v)
-		if v.Result != c.want || c.has != "" && !v.Has(c.has) {
+		if v.Result != c.want || (c.has != "" && !v.Has(c.has)) {
 			t.Errorf("%s: %s %v, want %s %s", c.name, v.Result, v.Reasons, c.want, c.has)
 		}
 	}

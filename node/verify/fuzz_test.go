@@ -31,7 +31,7 @@ func FuzzReadVerify(f *testing.F) {
 			if !reflect.ValueOf(in).IsZero() {
 				t.Errorf("readVerify = %+v with %v, want nothing with an error", in, err)
 			}
-			if p, log := route.ProblemOf(err); log || p.Status != 400 && p.Status != 413 && p.Status != 415 {
+			if p, log := route.ProblemOf(err); log || (p.Status != 400 && p.Status != 413 && p.Status != 415) {
 				t.Errorf("readVerify = %v, want a refusal as malformed, too large or of the media type, got status %d", err, p.Status)
 			}
 			return

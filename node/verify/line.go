@@ -54,7 +54,7 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 }
 
 func checkID(v *strictjson.Value) error {
-	if v.Kind != strictjson.String && v.Kind != strictjson.Number || len(v.Text) > maxID {
+	if (v.Kind != strictjson.String && v.Kind != strictjson.Number) || len(v.Text) > maxID {
 		return trust.Refuse(trust.Malformed, "id: want a string or a number of at most %d bytes", maxID)
 	}
 	return nil

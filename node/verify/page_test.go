@@ -26,7 +26,7 @@ func TestPage(t *testing.T) {
 		var shown disclosure.Showing
 		response := f.Send(post("/pages/1", body))
 		apitest.Read(t, response, &shown)
-		if v := shown.Verdict; v.Disclosed() != want || want && v.Credential.Face == nil || shown.Pages != nil || shown.PageCount != 0 {
+		if v := shown.Verdict; v.Disclosed() != want || (want && v.Credential.Face == nil) || shown.Pages != nil || shown.PageCount != 0 {
 			t.Errorf("%.4q: disclosed = %v with %d pages, want %v and none", body, v.Disclosed(), shown.PageCount, want)
 		}
 		if got := response.Header().Get("Cache-Control"); got != "no-store" {

@@ -71,7 +71,7 @@ func (h *Handler) single(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	if about := v.Credential; v.Home != nil || about != nil && (about.Disclosed || about.Counter != nil) {
+	if about := v.Credential; v.Home != nil || (about != nil && (about.Disclosed || about.Counter != nil)) {
 		c.W.Header().Set("Cache-Control", "no-store")
 	}
 	c.W.Header().Set("Content-Length", strconv.Itoa(len(body)))

@@ -35,7 +35,7 @@ func Check(v *registry.View, s registry.StatusReader, q *query.Query, file []byt
 		read = pdf.Read
 	}
 	c, err := read(file, in.Budget)
-	if err != nil || c.File != nil && c.File.Flaw != nil {
+	if err != nil || (c.File != nil && c.File.Flaw != nil) {
 		return ErrFormat // err may quote a path in the file
 	}
 	if err := checkAnnotations(c, q, in.Now); err != nil {

@@ -184,7 +184,7 @@ func namesAll(r *ofd.Report, lock *ofd.Signature) bool {
 		if s == lock {
 			break
 		}
-		if s.Signer == nil || s.Signer.Digest() != lock.Signer.Digest() || s.Seal != nil && (lock.Seal == nil || !bytes.Equal(s.Seal.Raw, lock.Seal.Raw)) {
+		if s.Signer == nil || s.Signer.Digest() != lock.Signer.Digest() || (s.Seal != nil && (lock.Seal == nil || !bytes.Equal(s.Seal.Raw, lock.Seal.Raw))) {
 			return false
 		}
 	}

@@ -51,7 +51,7 @@ func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Docu
 	}
 	issuers, others := sealsPassed(v)
 	for _, s := range d.stamps {
-		if s.Issuers && !issuers || !s.Issuers && !others {
+		if (s.Issuers && !issuers) || (!s.Issuers && !others) {
 			s.Picture = nil
 		}
 	}

@@ -154,7 +154,7 @@ func TestRefusedFiles(t *testing.T) {
 		{"no size", x.issue(edit(f, ofdbuild.PageFile, "0 0 100 100", "0 0 NaN 100")), trust.Malformed},
 		{"a document type", x.issue(edit(f, ofdbuild.PageFile, "<Page>", "<!DOCTYPE Page><Page>")), trust.Incomplete},
 	} {
-		if _, err := x.page(c.files); refusal(err) != c.want || c.want == "" && err != nil {
+		if _, err := x.page(c.files); refusal(err) != c.want || (c.want == "" && err != nil) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
 	}

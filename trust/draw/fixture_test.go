@@ -176,7 +176,7 @@ func checkPage(t *testing.T, p *draw.Page) {
 			t.Fatalf("the SVG has the element %s", e.Name.Local)
 		}
 		for _, a := range e.Attr {
-			if !allowedValue.MatchString(a.Value[:min(len(a.Value), 500)]) || strings.Contains(a.Value, "NaN") && a.Name.Local != "href" {
+			if !allowedValue.MatchString(a.Value[:min(len(a.Value), 500)]) || (strings.Contains(a.Value, "NaN") && a.Name.Local != "href") {
 				t.Fatalf("the SVG has %s=%.80q", a.Name.Local, a.Value)
 			}
 		}

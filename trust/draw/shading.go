@@ -70,7 +70,7 @@ func (d *drawing) shading(c *node, e extent, at place) []Element {
 	if band == nil {
 		return nil
 	}
-	if mapping := g.attr("MapType"); mapping != "" && mapping != "Direct" || number(g.attr("Eccentricity"), 0) != 0 {
+	if mapping := g.attr("MapType"); (mapping != "" && mapping != "Direct") || number(g.attr("Eccentricity"), 0) != 0 {
 		d.omit(plainColor)
 	}
 	// A band is about half a millimetre wide.

@@ -116,13 +116,13 @@ func (s *svg) lines(p Path, m Matrix, ink Color, width float64) {
 
 // wide reports whether a Latin character of a proportional font is clearly wider than half an em.
 func wide(char rune) bool {
-	return char >= 'A' && char <= 'Z' && char != 'I' && char != 'J' || strings.ContainsRune("mw%@&", char)
+	return (char >= 'A' && char <= 'Z' && char != 'I' && char != 'J') || strings.ContainsRune("mw%@&", char)
 }
 
 // rare reports whether a character is a Chinese one beyond GB 18030-2000, which a workstation's fonts may lack. A font may draw nothing for a
 // missing character, and an image cannot find out. So such a character gets a thin frame.
 func rare(char rune) bool {
-	return char >= 0x20000 && char < 0x40000 || char > 0x9fa5 && char <= 0x9fff || char > 0x4db5 && char <= 0x4dbf
+	return (char >= 0x20000 && char < 0x40000) || (char > 0x9fa5 && char <= 0x9fff) || (char > 0x4db5 && char <= 0x4dbf)
 }
 
 func when(condition bool, s string) string {

@@ -175,7 +175,7 @@ func (t *typesetter) set(codes []code) {
 
 // delta returns step i of a list. If the list along the line is too short, it repeats its last step, so that no glyph hides another.
 func delta(steps []float64, i int, along bool) float64 {
-	if len(steps) == 0 || i >= len(steps) && !along {
+	if len(steps) == 0 || (i >= len(steps) && !along) {
 		return 0
 	}
 	return steps[min(i, len(steps)-1)]

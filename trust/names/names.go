@@ -59,13 +59,13 @@ func Masked(value string) bool { return strings.ContainsAny(value, "*＊") }
 // Doubtful reports whether a stated name has a lost or private character, or nothing visible but dots.
 func Doubtful(name string) bool {
 	all := letters(name)
-	return name != "" && blank(all) || slices.ContainsFunc(all, letter.unknown)
+	return (name != "" && blank(all)) || slices.ContainsFunc(all, letter.unknown)
 }
 
 // Finds reports whether a search by the stated name returns a licence with this match. A store's defect does not hide a licence, and
 // the requester gains nothing by stating one.
 func Finds(stated string, match query.Match) bool {
-	return match == query.Same || match == query.CannotTell && !Doubtful(stated)
+	return match == query.Same || (match == query.CannotTell && !Doubtful(stated))
 }
 
 // Tidy removes invisible characters, and spaces at both ends. It keeps variation selectors and all codes, for stores that compare bytes.
@@ -96,7 +96,7 @@ func mayAgree(stated, stored []letter) bool {
 			if !agree[i][j] {
 				continue
 			}
-			if a == b || a.unknown() && b.rare() || b.unknown() && !a.ascii() {
+			if a == b || (a.unknown() && b.rare()) || (b.unknown() && !a.ascii()) {
 				agree[i+1][j+1] = true
 			}
 			for _, marks := range []int{2, 4} { // one for each UTF-16 unit, or for each byte

@@ -115,7 +115,7 @@ func FuzzCompare(f *testing.F) {
 			t.Errorf("Key(Key(%+q)) = %+q, want %+q", a, again, key)
 		}
 		equal, sure := key == names.Key(b), key != "" && !names.Doubtful(a) && !names.Masked(a)
-		if got := names.Compare(a, b); got == query.Same && !equal || got != query.Same && equal && sure {
+		if got := names.Compare(a, b); (got == query.Same && !equal) || (got != query.Same && equal && sure) {
 			t.Errorf("Compare(%+q, %+q) = %s", a, b, got)
 		}
 	})

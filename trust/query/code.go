@@ -83,7 +83,7 @@ func (l *Shown) check() error {
 	_, placed := identifier.Home(l.Authority)
 	return cmp.Or(
 		require(len(l.Type) == typeLength && characters.Only(l.Type, characters.Digits+characters.Upper, typeLength), "type", "a type code"),
-		require(notUSCC == nil || placed && characters.Only(l.Authority, characters.Digits+characters.Upper, MaxText), "authority", "a code"),
+		require(notUSCC == nil || (placed && characters.Only(l.Authority, characters.Digits+characters.Upper, MaxText)), "authority", "a code"),
 		require(characters.Only(l.Status, characters.Lower+"-", maxCode), "status", "at most 64 of [a-z-]"),
 		require(l.Reason == "" || characters.Only(l.Reason, characters.Lower+"-", maxCode), "reason", "at most 64 of [a-z-]"),
 		checkText("licences", MaxText, l.TypeName, l.AuthorityName, l.Holder, l.Identifier, l.HolderCode),

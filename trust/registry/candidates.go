@@ -107,7 +107,7 @@ func Signs(a *list.Anchored, c *credential.Credential) bool {
 // HintFits reports whether signer matches all bytes of c's key hint. A credential without a hint matches any signer.
 func HintFits(c *credential.Credential, signer *certs.Certificate) bool {
 	key := signer.KeyID()
-	return len(c.KID) == 0 || len(c.KID) >= list.HintSize && bytes.HasPrefix(key[:], c.KID)
+	return len(c.KID) == 0 || (len(c.KID) >= list.HintSize && bytes.HasPrefix(key[:], c.KID))
 }
 
 // HasAuthority reports whether an anchor of p's trust list has this authority. An anchor with the role ca does not count.

@@ -42,7 +42,7 @@ func (p *Province) Known(text string) iter.Seq[*list.Anchored] {
 func goesBy(a *list.Anchored, text string) bool {
 	c := a.Certificate
 	return text != "" && (a.Authority == text || a.Name == text || slices.Contains(a.Subjects, text) ||
-		a.Covers(c) && (c.OrganizationCode() == text || c.SubjectDigest().String() == text))
+		(a.Covers(c) && (c.OrganizationCode() == text || c.SubjectDigest().String() == text)))
 }
 
 // Complete reports whether p states that its list has all its issuers of a credential type, and may grant that type. p must count.

@@ -28,11 +28,11 @@ func (l *Log) MissesDelta(c *certs.Certificate, complete *statuslog.Entry, at tr
 		return e
 	}
 	delta := last(statuslog.DeltaSubject(complete.Subject))
-	if at < complete.Effective || delta != nil && at <= delta.Expires {
+	if at < complete.Effective || (delta != nil && at <= delta.Expires) {
 		return false, err
 	}
 	named := last(statuslog.DeltaNamedSubject(complete.Subject))
-	if c.NamesDelta() || named != nil && named.Effective >= complete.Effective || delta != nil && delta.Expires >= complete.Effective {
+	if c.NamesDelta() || (named != nil && named.Effective >= complete.Effective) || (delta != nil && delta.Expires >= complete.Effective) {
 		return true, err
 	}
 	served := func(address string) bool {

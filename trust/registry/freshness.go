@@ -160,7 +160,7 @@ func (p *Province) ownAge(policy national.Policy, now trust.Time) Age {
 	if p.lacksLeaves() {
 		return Age{Freshness: Unavailable, Part: PartHead}
 	}
-	if p.atLastHead() || p.Equivocation == nil && p.passedLastHead() {
+	if p.atLastHead() || (p.Equivocation == nil && p.passedLastHead()) {
 		return Age{}
 	}
 	clocks := p.Entry.ClocksOf(policy)

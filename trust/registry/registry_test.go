@@ -275,7 +275,7 @@ func TestRefused(t *testing.T) {
 		"no list":                      {&registry.Province{}, credential.Credential{Anchor: "x"}, true, false},
 	} {
 		r, ok := test.p.Refused(&test.c, func(*certs.Certificate) bool { return test.signed })
-		if ok != test.want || ok && (r.ID != "greedy" || r.Code != trust.OverClaim) {
+		if ok != test.want || (ok && (r.ID != "greedy" || r.Code != trust.OverClaim)) {
 			t.Errorf("Refused(%s) = %v, %v, want found: %v", name, r, ok, test.want)
 		}
 	}

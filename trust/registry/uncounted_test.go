@@ -19,7 +19,7 @@ func TestUncountedGrowsBehindViews(t *testing.T) {
 		if len(view) != i || !slices.Equal(view, newest[:i]) {
 			t.Errorf("view %d = %v, want the first %d", i, view, i)
 		}
-		if last := uint64(3 * i); view.Has(last) || view.Has(last+1) || i > 0 && !view.Has(last-3) {
+		if last := uint64(3 * i); view.Has(last) || view.Has(last+1) || (i > 0 && !view.Has(last-3)) {
 			t.Errorf("view %d does not end before position %d", i, last)
 		}
 	}

@@ -71,7 +71,7 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *q
 		v.report(CodeNeedsPurpose, "")
 	case a.Outcome != query.Answered || err != nil:
 		v.report(HomeUnavailable, detail)
-	case len(licences) == 0 || code.Compared != nil && a.Match != query.Same:
+	case len(licences) == 0 || (code.Compared != nil && a.Match != query.Same):
 		code.Match = a.Match
 		v.report(CodeOfAnother, "")
 	default:
@@ -133,5 +133,5 @@ func (v *Verdict) judgeShown() {
 
 // maySkip reports whether a verdict can be valid without a step.
 func (v *Verdict) maySkip(step Step) bool {
-	return step == StepFormat || v.Basis == ByHome && slices.Contains([]Step{StepSignature, StepChain}, step)
+	return step == StepFormat || (v.Basis == ByHome && slices.Contains([]Step{StepSignature, StepChain}, step))
 }

@@ -119,7 +119,7 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 	}
 	pool := certs.NewPool(j.view.National.Roots, between[1:])
 	path, _ := pool.Path(c.leaf, certs.PathOptions{}, j.in.Budget)
-	if c.rooted = len(path) > 1 || len(path) == 1 && !c.leaf.CA; c.rooted { // the latter is a single signer
+	if c.rooted = len(path) > 1 || (len(path) == 1 && !c.leaf.CA); c.rooted { // the latter is a single signer
 		c.path = path
 		return
 	}
@@ -151,7 +151,7 @@ func (c *claim) belongsTo(a *list.Anchored) bool {
 	if a.Covers(c.leaf) || c.code == a.Authority {
 		return true
 	}
-	return !a.Certificate.CA && (a.Certificate.Subject() == c.leaf.Subject() || c.code != "" && c.code == creditCode(a.Certificate))
+	return !a.Certificate.CA && (a.Certificate.Subject() == c.leaf.Subject() || (c.code != "" && c.code == creditCode(a.Certificate)))
 }
 
 // authoritiesIn returns the claimed authorities that a province lists.

@@ -38,7 +38,7 @@ func TestConcludeFailsClosed(t *testing.T) {
 // TestInvalidIsJudged checks that unreadable input is never reported as invalid.
 func TestInvalidIsJudged(t *testing.T) {
 	for code, m := range reasons {
-		if m.Step == StepStructure && m.Outcome == Failed || m.Step != StepStructure && m.Outcome == Unread {
+		if (m.Step == StepStructure && m.Outcome == Failed) || (m.Step != StepStructure && m.Outcome == Unread) {
 			t.Errorf("%s ends step %s %s", code, m.Step, m.Outcome)
 		}
 	}

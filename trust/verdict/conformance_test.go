@@ -81,7 +81,7 @@ func TestConformanceUnlisted(t *testing.T) {
 			w.c = c
 			v := w.judge()
 			t.Log(filepath.Base(file), v.Result, findingsOf(v))
-			if want := filepath.Base(file) == "tampered-invoice.ofd"; (v.Result == verdict.Invalid) != want || !want && !v.Has(verdict.IssuerNotEnrolled) {
+			if want := filepath.Base(file) == "tampered-invoice.ofd"; (v.Result == verdict.Invalid) != want || (!want && !v.Has(verdict.IssuerNotEnrolled)) {
 				t.Errorf("%s: %s %v", file, v.Result, v.Reasons)
 			} else if v.Claimed.Signed {
 				claimed++
@@ -142,7 +142,7 @@ func TestConformanceSealStatus(t *testing.T) {
 				row.event(w)
 				added := slices.Compact(slices.DeleteFunc(findingsOf(w.judge()), before.Has))
 				judged++
-				if row.want == "" && len(added) > 0 || row.want != "" && !slices.Equal(added, codes{row.want}) {
+				if (row.want == "" && len(added) > 0) || (row.want != "" && !slices.Equal(added, codes{row.want})) {
 					t.Errorf("%s: the event adds %v, want %q", f.File, added, row.want)
 				}
 			}

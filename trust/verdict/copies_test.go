@@ -245,7 +245,7 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 			row.change(w)
 		}
 		v := verdict.Judge(w.view(), &w.log, w.c, w.q)
-		if v.Result != row.result || !v.Has(row.code) || v.Result == verdict.Valid && v.Has(verdict.StatusNotPublished) {
+		if v.Result != row.result || !v.Has(row.code) || (v.Result == verdict.Valid && v.Has(verdict.StatusNotPublished)) {
 			t.Errorf("%s: verdict = %s %v, want %s %s", name, v.Result, v.Reasons, row.result, row.code)
 		}
 	}

@@ -79,7 +79,7 @@ func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	path, purpose := use.path, certs.SignDocuments
 	maker := use.role == list.RoleSealMaker && use.carried == 0
-	named := maker || len(path) == 1 && !path[0].CA
+	named := maker || (len(path) == 1 && !path[0].CA)
 	if maker {
 		path = path[:1]
 	} else if use.role == list.RoleTimeStamp {
@@ -232,7 +232,7 @@ func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey
 
 // mayBeStolen reports whether a certificate has an adverse status other than an orderly end.
 func mayBeStolen(s statuslog.Status) bool {
-	return s == statuslog.StatusRevoked || s != 0 && s != statuslog.StatusValid && !s.Final()
+	return s == statuslog.StatusRevoked || (s != 0 && s != statuslog.StatusValid && !s.Final())
 }
 
 // judgeCRL checks the presence and the age of the CRL for certificate i of the path. A listed CRL must have arrived, and each further one

@@ -110,7 +110,7 @@ func TestOneRuleForEveryKey(t *testing.T) {
 				if v.Result != verdict.Valid || v.Has(verdict.TimeStamped) != (want == verdict.Valid) {
 					t.Errorf("%s, %s: verdict = %s %v, want valid, and the stamp to count: %v", who, name, v.Result, findingsOf(v), want == verdict.Valid)
 				}
-			} else if v.Result != want || want == verdict.Invalid && p.bad != "" && !v.Has(p.bad) {
+			} else if v.Result != want || (want == verdict.Invalid && p.bad != "" && !v.Has(p.bad)) {
 				t.Errorf("%s, %s: verdict = %s %v, want %s", who, name, v.Result, findingsOf(v), want)
 			}
 		}

@@ -30,7 +30,7 @@ var signerInDoubt = []Finding{
 // matter: a clerk may need to see which one was revoked. Nor do bytes after the signed revision of a PDF, which are never shown.
 func (v *Verdict) intact() bool {
 	return v.Issuer != nil && v.Outcome(StepSignature) == Passed && !slices.ContainsFunc(v.Reasons, func(r Reason) bool {
-		return slices.Contains(signerInDoubt, r.Finding) || r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Finding)
+		return slices.Contains(signerInDoubt, r.Finding) || (r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Finding))
 	})
 }
 
@@ -45,7 +45,7 @@ func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Inp
 	if v.Result != Invalid && v.Outcome(StepGrant) == Passed && !view.Closed(v.Issuer.Province, c.Type) { // offline, the status of a genuine licence is often unknown
 		d.Counter = claimsNamed(c.Face, view.Provinces[v.Issuer.Province].List.WithoutAnchors().CounterFieldsOf(c.Type))
 	}
-	if !in.Disclose || in.CauseOnly && len(c.CopyCauses) == 0 {
+	if !in.Disclose || (in.CauseOnly && len(c.CopyCauses) == 0) {
 		return
 	}
 	d.Disclosed = true

@@ -22,7 +22,7 @@ func (v *Verdict) judgeEnd(f *credential.File) {
 // typeGranted reports whether a may issue the credential's type. A bare file need not claim a type, and gets none from a: an authority
 // seals its letters with the key of its licences.
 func (j *judgement) typeGranted(a *list.Anchored) bool {
-	return j.cred.IsBareFile() && j.cred.Type == "" || slices.Contains(a.CredentialTypes, j.cred.Type)
+	return (j.cred.IsBareFile() && j.cred.Type == "") || slices.Contains(a.CredentialTypes, j.cred.Type)
 }
 
 // dropGenuine removes FileStatusNotStated, which calls the file genuine, if another finding leaves that open. Its step counts as skipped

@@ -153,7 +153,7 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 		if test.revoked != nil {
 			w.say(shanghai, police, 3, statuslog.Event{Subject: test.revoked.Subject(id), Status: statuslog.StatusRevoked, Effective: issued})
 		}
-		if v := w.judge(); v.Result != test.result || test.reason != "" && !v.Has(test.reason) {
+		if v := w.judge(); v.Result != test.result || (test.reason != "" && !v.Has(test.reason)) {
 			t.Errorf("%s: verdict = %s %v, want %s %s", name, v.Result, v.Reasons, test.result, test.reason)
 		}
 	}

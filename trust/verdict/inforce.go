@@ -149,7 +149,7 @@ func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *lic
 		if err != nil {
 			return false, err
 		}
-		if state.Status == 0 || state.Status == statuslog.StatusValid && statement.IsPin(state.Entry) && state.Expires.IsZero() {
+		if state.Status == 0 || (state.Status == statuslog.StatusValid && statement.IsPin(state.Entry) && state.Expires.IsZero()) {
 			continue
 		}
 		if i == 0 || state.Status != statuslog.StatusValid {

@@ -49,7 +49,7 @@ func TestNeverValidPDF(t *testing.T) {
 			for at := 0; at < len(file); at++ {
 				file[at] ^= 1 << (at % 8)
 				signed, v := at < from || at >= to, ended.verdictOn(file)
-				if signed && passesOrIsGenuine(inForce.verdictOn(file)) || passesOrIsGenuine(v) {
+				if (signed && passesOrIsGenuine(inForce.verdictOn(file))) || passesOrIsGenuine(v) {
 					t.Errorf("byte %d of %d is changed, and the file passes", at, len(file))
 				}
 				if !signed && v.Issuer != nil && !v.Has(verdict.CredentialRevoked) {

@@ -160,7 +160,7 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 		c := newMaking()
 		row.change(c.world)
 		for form, file := range all {
-			if v := c.verify(file); v.Result != row.result || !v.Has(row.code) || v.Result == verdict.Valid && v.Has(verdict.PrintedCopy) != (form == "printout") {
+			if v := c.verify(file); v.Result != row.result || !v.Has(row.code) || (v.Result == verdict.Valid && v.Has(verdict.PrintedCopy) != (form == "printout")) {
 				t.Errorf("%s, %s: verdict = %s %v, want %s %s", name, form, v.Result, v.Reasons, row.result, row.code)
 			}
 		}

@@ -49,7 +49,7 @@ func recognize(view *registry.View, err error) (claimed credential.Foreign, foun
 	codes, _ := errors.AsType[credential.ManyForeign](err)
 	for _, code := range codes {
 		switch r := view.Patterns().Recognize(code.Text()); {
-		case r.Several || len(r.Candidates) > 0 && len(found.Candidates) > 0:
+		case r.Several || (len(r.Candidates) > 0 && len(found.Candidates) > 0):
 			return credential.Foreign{}, pattern.Recognition{}
 		case len(r.Candidates) > 0:
 			claimed, found = code, r

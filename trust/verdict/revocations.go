@@ -79,7 +79,7 @@ func (j *judgement) statement(v *Verdict, use *keyUse, subject trust.Subject, au
 // otherAuthorities returns the authorities beside those of use that list c and may have events about it. They may be thousands, so one
 // look-up leaves out those with an overdue heartbeat. An offline pack cannot answer that look-up.
 func otherAuthorities(use *keyUse, c registry.ListedCertificate) (others []string) {
-	if !use.logOpen || len(c.Authorities) == 1 && slices.Contains(use.authorities, c.Authorities[0]) {
+	if !use.logOpen || (len(c.Authorities) == 1 && slices.Contains(use.authorities, c.Authorities[0])) {
 		return nil
 	}
 	all, err := use.log.Events("", statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER))

@@ -103,7 +103,7 @@ func checkConsistent(t *testing.T, v *verdict.Verdict) {
 	if v.Result != want {
 		t.Errorf("result %s from checks %v, want %s", v.Result, v.Checks, want)
 	}
-	if v.Has(verdict.IssuerNotEnrolled) && v.Issuer == nil && v.Claimed == nil || v.Claimed != nil && v.Issuer != nil {
+	if (v.Has(verdict.IssuerNotEnrolled) && v.Issuer == nil && v.Claimed == nil) || (v.Claimed != nil && v.Issuer != nil) {
 		t.Errorf("issuer %v and claimed %v with the reasons %v", v.Issuer, v.Claimed, findingsOf(v))
 	}
 	for _, reason := range v.Reasons {

@@ -79,7 +79,7 @@ func ownerOf(p *registry.Province, c *certs.Certificate, role list.Role, at trus
 		if a.Authority == named {
 			return named
 		}
-		several, owner = several || owner != "" && owner != a.Authority, a.Authority
+		several, owner = several || (owner != "" && owner != a.Authority), a.Authority
 		if several && !p.HasAuthority(named) {
 			break
 		}
@@ -109,7 +109,7 @@ func (j *judgement) sealing(s *signer, seal *credential.Seal, use signing) signi
 func (j *judgement) sealState(entries []statuslog.Entry, now, stated, stamped trust.Time) statuslog.State {
 	uncorrected := statuslog.Uncorrected(entries, now)
 	state := j.signingState(uncorrected, now)
-	if statuslog.HistoryLength(entries) > statuslog.MaxHistory || state.Final && state.Since <= stamped {
+	if statuslog.HistoryLength(entries) > statuslog.MaxHistory || (state.Final && state.Since <= stamped) {
 		return state
 	}
 	for _, at := range [...]trust.Time{stamped, stated} {

@@ -127,7 +127,7 @@ func yieldsTo(s *signer, v *Verdict, other *signer, others *Verdict) bool {
 	if !renewal || s.anchor.Status == list.Suspended || !coversIssue(others) {
 		return false
 	}
-	return a.NotAfter < b.NotAfter || !coversIssue(v) && !v.Outcome(StepStatus).worseThan(others.Outcome(StepStatus))
+	return a.NotAfter < b.NotAfter || (!coversIssue(v) && !v.Outcome(StepStatus).worseThan(others.Outcome(StepStatus)))
 }
 
 // coversIssue reports whether the anchor's certificates and its grant had begun and not expired at the time of issue.

@@ -55,7 +55,7 @@ func (j *judgement) issuersSigning(s *signer) signing {
 func (j *judgement) signingState(entries []statuslog.Entry, now trust.Time) statuslog.State {
 	state, latest := statuslog.Fold(entries, j.validAt), statuslog.Fold(entries, now)
 	inForce := state.Status == 0 || state.Status == statuslog.StatusValid
-	if latest.Status == statuslog.StatusRevoked && (inForce || state.Final) || latest.Status == statuslog.StatusInDoubt && inForce {
+	if (latest.Status == statuslog.StatusRevoked && (inForce || state.Final)) || (latest.Status == statuslog.StatusInDoubt && inForce) {
 		return latest
 	}
 	return state
@@ -127,7 +127,7 @@ func (j *judgement) registered(use *signing, early func(statuslog.Entry) bool) b
 func hidesDoubt(entries []statuslog.Entry, at trust.Time) bool {
 	return slices.ContainsFunc(entries, func(void statuslog.Entry) bool {
 		settles := func(e statuslog.Entry) bool {
-			return !e.Void && (e.Status == statuslog.StatusValid && e.Settles(&void) || e.Status == void.Status && e.Effective <= void.Effective)
+			return !e.Void && ((e.Status == statuslog.StatusValid && e.Settles(&void)) || (e.Status == void.Status && e.Effective <= void.Effective))
 		}
 		return void.Void && (void.Status == statuslog.StatusRevoked || void.Effective <= at) && !slices.ContainsFunc(entries, settles)
 	})

@@ -31,7 +31,7 @@ func TestTypeName(t *testing.T) {
 
 func TestEveryCodeHasAdvice(t *testing.T) {
 	for _, r := range Table() {
-		if r.Advice.ZH == "" || r.Advice.EN == "" || r.Outcome != Passed && r.Advice == nothing {
+		if r.Advice.ZH == "" || r.Advice.EN == "" || (r.Outcome != Passed && r.Advice == nothing) {
 			t.Errorf("%s has the advice %q, want an action in both languages", r.Finding, r.Advice)
 		}
 	}

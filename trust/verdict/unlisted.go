@@ -75,7 +75,7 @@ func (o *unlistedCredential) judgeContent() {
 	}
 	for _, f := range o.cred.Sealed.CheckSeals(credential.SealTrust{Now: o.in.Now, Skew: o.skew}) {
 		r := reasons[Finding(f.Code)]
-		if r.Code == signatureInvalid.Code || r.Outcome == Unknown && !slices.Contains([]Finding{SealUndecided, OtherSignatureOpen}, r.Finding) {
+		if r.Code == signatureInvalid.Code || (r.Outcome == Unknown && !slices.Contains([]Finding{SealUndecided, OtherSignatureOpen}, r.Finding)) {
 			o.v.report(r.Finding, f.Detail)
 		}
 	}

@@ -298,7 +298,7 @@ func (v *Verdict) once(f Finding, detail string) {
 func (v *Verdict) reportIn(step Step, f Finding, detail string) {
 	r := reasons[f]
 	r.Step, r.Detail = step, detail
-	if c := &v.Checks[step-1]; r.Outcome.worseThan(c.Outcome) || r.Outcome == c.Outcome && c.Code == "" {
+	if c := &v.Checks[step-1]; r.Outcome.worseThan(c.Outcome) || (r.Outcome == c.Outcome && c.Code == "") {
 		c.Outcome, c.Code, c.Detail = r.Outcome, r.Code, detail
 	}
 	v.Reasons = append(v.Reasons, r)

@@ -85,7 +85,7 @@ func judgeDevice(p pending, device string, keys []Key) {
 	switch {
 	case device == "":
 		p.observed(false, "密钥服务器以软件运算，没有连接密码设备")
-	case slices.ContainsFunc(used, func(k Key) bool { return k.Role == "" || !k.Made.IsZero() && k.Index == 0 }):
+	case slices.ContainsFunc(used, func(k Key) bool { return k.Role == "" || (!k.Made.IsZero() && k.Index == 0) }):
 		p.observed(false, "已连接 %s，但部分密钥仍以软件运算，见密钥表", device)
 	case len(used) == 0 || slices.ContainsFunc(used, func(k Key) bool { return k.Made.IsZero() }):
 		p.skipped("已连接 " + device + "，但部分密钥尚未登记，见密钥表")

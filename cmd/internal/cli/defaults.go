@@ -97,7 +97,7 @@ func findProfile(c *cobra.Command) (f found, err error) {
 		return f, err
 	}
 	f.Profile, f.path, err = profile.Find()
-	if !operator || !province.Exists(".") || err != nil && group != "province" {
+	if !operator || !province.Exists(".") || (err != nil && group != "province") {
 		return f, err
 	}
 	here, path, err := profile.Find(".")
@@ -144,7 +144,7 @@ func begin(c *cobra.Command) error {
 	}, in.usable)
 
 	node := c.Flags().Lookup("node")
-	if node == nil || node.Changed || !required(node) && node.Annotations[takesDefault] == nil {
+	if node == nil || node.Changed || (!required(node) && node.Annotations[takesDefault] == nil) {
 		return nil
 	}
 	nodes, err := Nodes(c)

@@ -58,7 +58,7 @@ var likeFile = regexp.MustCompile(`^\.\.?/|\.[a-zA-Z]{2,5}$`)
 
 // IsText reports whether an argument looks like a credential's text: a code's prefix, an address or a long number.
 func IsText(argument string) bool {
-	if strings.Contains(argument, "://") || len(argument) >= pattern.MinCode && strings.Trim(argument, "0123456789") == "" {
+	if strings.Contains(argument, "://") || (len(argument) >= pattern.MinCode && strings.Trim(argument, "0123456789") == "") {
 		return true
 	}
 	return len(argument) > 3 && (argument[3] == ':' || strings.HasPrefix(argument[3:], "："))
@@ -154,7 +154,7 @@ func PromptPassphrase(c *cobra.Command, terminal *os.File, prompt string, twice 
 
 // NodeProtector reads the passphrase of a node's keys into cfg, unless the node has keys.passphraseFile or a key server.
 func NodeProtector(c *cobra.Command, cfg *config.Config) (err error) {
-	if cfg.Keys.PassphraseFile == "" && server.KeyServerSocket(cfg) == "" || PassphraseFile(c) != "" {
+	if (cfg.Keys.PassphraseFile == "" && server.KeyServerSocket(cfg) == "") || PassphraseFile(c) != "" {
 		cfg.Keys.Passphrase, err = AskPassphrase(c, false)
 	}
 	return err

@@ -27,7 +27,7 @@ type expect struct{ verdict, reason string }
 
 // wrong reports whether the verdict or its reason is unexpected.
 func (l Line) wrong() bool {
-	return l.Expected != "" && l.Verdict != l.Expected || l.ExpectedReason != "" && l.Reason != l.ExpectedReason
+	return (l.Expected != "" && l.Verdict != l.Expected) || (l.ExpectedReason != "" && l.Reason != l.ExpectedReason)
 }
 
 // A Form is a way to print the story.
@@ -140,8 +140,8 @@ func pad(s string, width int) string {
 
 // columns returns the terminal width of a character. It covers the wide blocks of Unicode TR11 that occur here.
 func columns(c rune) int {
-	if c >= 0x1100 && (c <= 0x115f || c >= 0x2e80 && c <= 0xa4cf || c >= 0xac00 && c <= 0xd7a3 ||
-		c >= 0xf900 && c <= 0xfaff || c >= 0xfe30 && c <= 0xfe6f || c >= 0xff00 && c <= 0xff60 || c >= 0xffe0 && c <= 0xffe6 || c >= 0x20000 && c <= 0x3fffd) {
+	if c >= 0x1100 && (c <= 0x115f || (c >= 0x2e80 && c <= 0xa4cf) || (c >= 0xac00 && c <= 0xd7a3) ||
+		(c >= 0xf900 && c <= 0xfaff) || (c >= 0xfe30 && c <= 0xfe6f) || (c >= 0xff00 && c <= 0xff60) || (c >= 0xffe0 && c <= 0xffe6) || (c >= 0x20000 && c <= 0x3fffd)) {
 		return 2
 	}
 	return 1

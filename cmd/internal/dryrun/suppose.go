@@ -123,7 +123,7 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 		f.outcome = Fails
 	case v.Result == verdict.NotRead:
 		f.outcome = Unread
-	case v.Result == verdict.Valid || unknowable && len(f.reasons) == 0:
+	case v.Result == verdict.Valid || (unknowable && len(f.reasons) == 0):
 		f.outcome = Passes
 	default:
 		f.outcome = Indeterminate
@@ -133,7 +133,7 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 
 // lacksData reports whether a reason says only that the dry run lacks what a node has.
 func (s *supposition) lacksData(f verdict.Finding) bool {
-	return f == verdict.FileStatusNotStated || f == verdict.SubjectKeyMissing && len(s.list.SubjectKeys()) > 0
+	return f == verdict.FileStatusNotStated || (f == verdict.SubjectKeyMissing && len(s.list.SubjectKeys()) > 0)
 }
 
 // foreign reports whether a credential claims to be of another member of the federation.
@@ -199,6 +199,6 @@ func (s *supposition) exercise(used map[string]bool, findings []finding) {
 		}
 	}
 	for _, a := range s.list.Anchors {
-		used[a.ID] = used[a.ID] || above[a.Certificate.Digest()] && len(a.Subjects) == 0 // a CA with subjects needs a sample of its own
+		used[a.ID] = used[a.ID] || (above[a.Certificate.Digest()] && len(a.Subjects) == 0) // a CA with subjects needs a sample of its own
 	}
 }

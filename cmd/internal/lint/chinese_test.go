@@ -100,7 +100,7 @@ func readSections(t *testing.T, path string) (sections []string) {
 		if strings.HasPrefix(line, "```") {
 			inCode = !inCode
 		}
-		if sections == nil || !inCode && heading.MatchString(line) {
+		if sections == nil || (!inCode && heading.MatchString(line)) {
 			sections = append(sections, "")
 		}
 		sections[len(sections)-1] += line

@@ -122,7 +122,7 @@ func (r *release) resolve(in declaration, x ast.Expr) (d declaration, spec *ast.
 	case *ast.SelectorExpr:
 		for _, i := range in.file.Imports {
 			dir, own := strings.CutPrefix(strings.Trim(i.Path.Value, `"`), module+"/")
-			if name := types.ExprString(x.X); own && (i.Name == nil && path.Base(dir) == name || i.Name != nil && i.Name.Name == name) {
+			if name := types.ExprString(x.X); own && ((i.Name == nil && path.Base(dir) == name) || (i.Name != nil && i.Name.Name == name)) {
 				d = r.declarations(dir)[x.Sel.Name]
 			}
 		}

@@ -10,7 +10,7 @@ import (
 // othersCanWrite reports whether a user other than this one and root can change the file.
 func othersCanWrite(info os.FileInfo) bool {
 	owner := int(info.Sys().(*syscall.Stat_t).Uid)
-	return owner != os.Geteuid() && owner != 0 || info.Mode().Perm()&0o022 != 0
+	return (owner != os.Geteuid() && owner != 0) || info.Mode().Perm()&0o022 != 0
 }
 
 // OthersCanRead reports whether a file's mode lets users other than its owner read it.

@@ -93,7 +93,7 @@ func TestFindRefusesWhatOthersCouldWrite(t *testing.T) {
 	path := filepath.Join(dir, File)
 	for mode, usable := range map[os.FileMode]bool{0o600: true, 0o644: true, 0o664: false, 0o606: false} {
 		put(t, path, `{"name":"here","nodes":["http://h"]}`, mode)
-		if p, _, err := Find(dir); (err == nil) != usable || (p != nil) != usable || usable && p.Name != "here" {
+		if p, _, err := Find(dir); (err == nil) != usable || (p != nil) != usable || (usable && p.Name != "here") {
 			t.Errorf("mode %v: Find() = %+v, %v, want usable = %v", mode, p, err, usable)
 		}
 	}

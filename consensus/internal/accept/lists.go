@@ -143,7 +143,7 @@ func (a *Verifier) PublishList(ctx context.Context, q List) (state.Reply, error)
 // BasisOf returns the basis of a verification, and the indexes of stored leaves that the new list l makes verifiable.
 func (a *Verifier) BasisOf(tx *state.ReadTx, p *registry.Province, l *list.Document) (state.Basis, []uint64, error) {
 	basis := state.Basis{National: tx.View.National.Digest, Size: p.Log.Size}
-	if l == nil || p.List != nil && p.List.Digest == l.Digest {
+	if l == nil || (p.List != nil && p.List.Digest == l.Digest) {
 		return basis, nil, nil
 	}
 	positions, err := state.NowVerifiable(tx.Store(), p, &l.List, &a.badLeaves)

@@ -68,7 +68,7 @@ func (a *Verifier) stillRefused(h *head.Document) error {
 	tx := a.cfg.Source.ReadTx()
 	defer tx.Close()
 	p := tx.View.Provinces[h.Province]
-	if p == nil || p.Equivocation == nil || p.Head != nil && p.Head.Digest == h.Digest {
+	if p == nil || p.Equivocation == nil || (p.Head != nil && p.Head.Digest == h.Digest) {
 		return nil
 	}
 	return trust.Refuse(trust.Equivocation, "%s: %s", h.Province, p.Equivocation.Why)

@@ -121,7 +121,7 @@ func (g *Limiter) enter(t *pendingWrite) (queued bool) {
 }
 
 func (g *Limiter) tryAdmit(t *pendingWrite) bool {
-	if !g.window.fits(t.Write) || t.number > 0 && slices.ContainsFunc(g.queue, t.follows) {
+	if !g.window.fits(t.Write) || (t.number > 0 && slices.ContainsFunc(g.queue, t.follows)) {
 		return false
 	}
 	g.window.count(t.Write, 1)
@@ -196,7 +196,7 @@ func (g *Limiter) keepPolling() {
 		wait = pollInterval
 	}
 	due := time.Now().Add(wait)
-	if len(g.window.flights) == 0 || !g.due.IsZero() && g.due.Before(due) {
+	if len(g.window.flights) == 0 || (!g.due.IsZero() && g.due.Before(due)) {
 		return
 	}
 	g.due = due

@@ -32,7 +32,7 @@ func (s *Recoverer) awaited(v *registry.View, responded map[trust.Province]bool,
 		}
 		// A newer national list may admit a further province, so an answer counts only once this cluster has that list.
 		h := cmp.Or(highest[code], p.Head)
-		if !responded[code] || h != nil && h.NationalList.Sequence > v.National.Sequence {
+		if !responded[code] || (h != nil && h.NationalList.Sequence > v.National.Sequence) {
 			missing = append(missing, string(code))
 		}
 	}

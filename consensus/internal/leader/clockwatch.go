@@ -66,5 +66,5 @@ func (q *clockComparison) onSelf() (confirmed, contradicted bool) {
 	if q.winner() == q.self { // by the other provinces, whose offsets may predate a jump: trust them only after a poll
 		return 2*len(q.ahead) > q.voters, false
 	}
-	return false, 2*against > q.voters || against > 0 && q.known && q.behind.Abs() > skew
+	return false, 2*against > q.voters || (against > 0 && q.known && q.behind.Abs() > skew)
 }

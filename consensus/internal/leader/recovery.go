@@ -249,7 +249,7 @@ func pinsTruncatedLeaves(v *registry.View, h *head.Document) bool {
 	if err != nil || h.Province != v.Own || h.Epoch >= entry.Epoch || entry.LogState == nil {
 		return false
 	}
-	return h.Log.Size > entry.LogState.Size && (p.Head == nil || p.Head.Epoch < entry.Epoch && h.Log.Size > p.Head.Log.Size)
+	return h.Log.Size > entry.LogState.Size && (p.Head == nil || (p.Head.Epoch < entry.Epoch && h.Log.Size > p.Head.Log.Size))
 }
 
 // LaterNational returns the number of a newer national list that must exist, or 0. It must exist if a head of this cluster names it, or

@@ -181,7 +181,7 @@ func (n *Peers) FollowConfiguration() error {
 func (n *Peers) commitMoves(ctx context.Context) {
 	for _, s := range n.agreed() {
 		at := n.addresses.of(s)
-		if at == s.Address || string(s.ID) != n.cfg.NodeID && !n.addresses.wasMetAt(string(s.ID), at) {
+		if at == s.Address || (string(s.ID) != n.cfg.NodeID && !n.addresses.wasMetAt(string(s.ID), at)) {
 			continue
 		}
 		s.Address = at

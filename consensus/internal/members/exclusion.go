@@ -45,7 +45,7 @@ var errApart = errors.New("this node does not participate in its cluster")
 func countVotes(self string, voters []string, results map[string]result) (exitCode int, apart bool) {
 	accepting, excluding := 0, map[int]int{}
 	for _, id := range voters {
-		if res, ok := results[id]; id == self || ok && res.Status.accepts() {
+		if res, ok := results[id]; id == self || (ok && res.Status.accepts()) {
 			accepting++
 		} else if code := exitCodes[res.Status]; code != 0 {
 			excluding[code]++
@@ -98,5 +98,5 @@ func (n *Peers) Objections() string { return n.objections.Load().text }
 
 // Participates reports whether this node may exchange Raft traffic and calls. Without handshakes it always may.
 func (n *Peers) Participates() bool {
-	return n.port == nil || n.cfg.Data.Identity().Admitted && !n.objections.Load().apart
+	return n.port == nil || (n.cfg.Data.Identity().Admitted && !n.objections.Load().apart)
 }

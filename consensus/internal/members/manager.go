@@ -260,7 +260,7 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 	s, err := m.core.Server(id)
 	if err != nil {
 		// If a leader failed between the two steps of a removal, the second one is still to be done.
-		if record, recorded := m.records.Members()[id]; record.Removed || !recorded && configured == "" {
+		if record, recorded := m.records.Members()[id]; record.Removed || (!recorded && configured == "") {
 			return err
 		}
 	} else {

@@ -86,8 +86,8 @@ func (n *Peers) Unreached() []UnreachableMember {
 func remedyFor(why error, expired bool) string {
 	var invalid x509.CertificateInvalidError
 	var network *net.OpError
-	refused := errors.Is(why, errRefused) || errors.Is(why, transport.ErrRejected) || errors.As(why, &network) && network.Op == "remote error" // a TLS alert
-	const protocolVersion = tls.AlertError(70)                                                                                                 // TLCP's response to TLS; crypto/tls returns it in an unexported type
+	refused := errors.Is(why, errRefused) || errors.Is(why, transport.ErrRejected) || (errors.As(why, &network) && network.Op == "remote error") // a TLS alert
+	const protocolVersion = tls.AlertError(70)                                                                                                   // TLCP's response to TLS; crypto/tls returns it in an unexported type
 	switch {
 	case errors.Is(why, transport.ErrNoKeys):
 		return remedyKeys

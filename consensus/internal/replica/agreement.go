@@ -83,7 +83,7 @@ func (a *Agreement) update(change func()) {
 	change()
 	a.mu.Unlock()
 	a.core.publisher.Show()
-	if withheld && !a.withholds() || split != a.Split() {
+	if (withheld && !a.withholds()) || split != a.Split() {
 		a.core.publisher.Announce()
 	}
 }

@@ -152,7 +152,7 @@ func (l *Log) dropUnconfirmed(applied, term, last uint64) (uint64, error) {
 	if last >= applied {
 		var at raft.Log
 		err := l.GetLog(applied, &at)
-		if errors.Is(err, raft.ErrLogNotFound) || err == nil && at.Term == term {
+		if errors.Is(err, raft.ErrLogNotFound) || (err == nil && at.Term == term) {
 			return last, nil
 		}
 		if err != nil {

@@ -60,7 +60,7 @@ func (r *Replica) acceptedSince(want heartbeatStamp) bool {
 	voters, votes := r.Voters(), 0
 	for _, id := range voters {
 		last, _ := r.accepted.Load(id)
-		if got, _ := last.(heartbeatStamp); id == r.cfg.NodeID || got.term == want.term && got.calls >= want.calls {
+		if got, _ := last.(heartbeatStamp); id == r.cfg.NodeID || (got.term == want.term && got.calls >= want.calls) {
 			votes++
 		}
 	}

@@ -30,7 +30,7 @@ func watch(t *testing.T, f fault) (at time.Duration, doubt string, err error) {
 			if op.Kind != errorfs.OpFileSync {
 				return nil
 			}
-			if s := time.Since(start); s < f.after || f.until > 0 && s >= f.until {
+			if s := time.Since(start); s < f.after || (f.until > 0 && s >= f.until) {
 				return nil
 			}
 			if f.err == nil {
@@ -75,7 +75,7 @@ func TestCanary(t *testing.T) {
 			if at < test.from || at > test.till {
 				t.Errorf("Run() gave up after %s, want between %s and %s", at, test.from, test.till)
 			}
-			if !strings.Contains(doubt, test.doubt) || (doubt == "") != (test.doubt == "") && test.want != ErrFull {
+			if !strings.Contains(doubt, test.doubt) || ((doubt == "") != (test.doubt == "") && test.want != ErrFull) {
 				t.Errorf("Doubt() shortly before = %q, want %q in it", doubt, test.doubt)
 			}
 		})

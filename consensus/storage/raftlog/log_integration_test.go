@@ -72,7 +72,7 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 		var got raft.Log
 		err := l.GetLog(index, &got)
 		if err == nil {
-			if want := entry(index, got.Term); !bytes.Equal(got.Data, want.Data) || got.Index != index || got.Type != want.Type || got.Term != 1 && index < high {
+			if want := entry(index, got.Term); !bytes.Equal(got.Data, want.Data) || got.Index != index || got.Type != want.Type || (got.Term != 1 && index < high) {
 				t.Fatalf("GetLog(%d) with %s is not what was stored", index, what)
 			}
 		} else if disk.IsDamaged(err) {

@@ -95,7 +95,7 @@ func (s *structure) headers() error {
 	if second.transaction > first.transaction {
 		s.meta = second
 	}
-	if d := first.transaction - second.transaction; d != 1 && -d != 1 || first.pageSize != second.pageSize {
+	if d := first.transaction - second.transaction; (d != 1 && -d != 1) || first.pageSize != second.pageSize {
 		return fmt.Errorf("its headers are of transactions %d and %d, want two that follow each other", first.transaction, second.transaction)
 	}
 	if s.size/s.meta.pageSize < s.meta.pages {
@@ -164,7 +164,7 @@ func (s *structure) elements(name string, part func(from, n uint64) ([]byte, err
 		return err
 	}
 	kind, count := le.Uint16(head[8:]), uint64(le.Uint16(head[10:]))
-	if kind != branchPage && kind != leafPage || kind == branchPage && count == 0 {
+	if (kind != branchPage && kind != leafPage) || (kind == branchPage && count == 0) {
 		return fmt.Errorf("%s is of kind %d with %d elements", name, kind, count)
 	}
 	table, err := part(pageHeader, count*element)
@@ -187,8 +187,8 @@ func (s *structure) elements(name string, part func(from, n uint64) ([]byte, err
 		if keys[i], err = part(from+pos, length); err != nil {
 			return err
 		}
-		if length == 0 || bytes.Compare(keys[i], low) < 0 || high != nil && bytes.Compare(keys[i], high) >= 0 ||
-			i > 0 && bytes.Compare(keys[i], keys[i-1]) <= 0 {
+		if length == 0 || bytes.Compare(keys[i], low) < 0 || (high != nil && bytes.Compare(keys[i], high) >= 0) ||
+			(i > 0 && bytes.Compare(keys[i], keys[i-1]) <= 0) {
 			return fmt.Errorf("%s has its keys out of order", name)
 		}
 	}

@@ -74,7 +74,7 @@ func coveredFiles(names []string, closed bool) []string {
 	var files []string
 	for _, name := range names {
 		manifest := strings.HasPrefix(name, "MANIFEST-")
-		if manifest || closed && (strings.HasSuffix(name, ".log") || strings.HasPrefix(name, "OPTIONS-") || strings.HasPrefix(name, "marker.")) {
+		if manifest || (closed && (strings.HasSuffix(name, ".log") || strings.HasPrefix(name, "OPTIONS-") || strings.HasPrefix(name, "marker."))) {
 			files = append(files, name)
 		}
 	}
@@ -173,7 +173,7 @@ func compareChecksum(fs vfs.FS, path string, want fileChecksum, closed bool) err
 	if err != nil {
 		return err
 	}
-	if size := info.Size(); size < want.Size || closed && size != want.Size {
+	if size := info.Size(); size < want.Size || (closed && size != want.Size) {
 		return fmt.Errorf("it has %d bytes, want %d", size, want.Size)
 	}
 	sum, err := checksum(f, want.Size)

@@ -186,7 +186,7 @@ func (c *checker) checkOne(what string, fs vfs.FS, promised uint64, mayRefuse bo
 		t.Fatalf("%s: the state at entry %d holds %d entries, %v", what, index, n, err)
 	}
 	restored := mark != nil
-	if restored && index < runArchive || !restored && index > runSecond+runLast-runArchive {
+	if (restored && index < runArchive) || (!restored && index > runSecond+runLast-runArchive) {
 		t.Fatalf("%s: the state stands at entry %d, restored=%v: half of a restore is seen", what, index, restored)
 	}
 	if restored {

@@ -314,7 +314,7 @@ func openDB(s *Store, number uint64, verify bool) (db *pebble.DB, err error) {
 // instead.
 func isSystemError(err error) bool {
 	var number syscall.Errno
-	return errors.As(err, &number) && number != syscall.ENOENT || strings.Contains(err.Error(), "lock held")
+	return (errors.As(err, &number) && number != syscall.ENOENT) || strings.Contains(err.Error(), "lock held")
 }
 
 func (s *Store) path(number uint64) string {

@@ -161,7 +161,7 @@ func (g *Gate) advance(p *fileInTransit) (done bool, err error) {
 		flag, part = os.O_CREATE|os.O_EXCL, p.data[:len(p.data)/2]
 	}
 	f, err := os.OpenFile(filepath.Join(g.cfg.To, p.name), os.O_WRONLY|flag, 0o644)
-	if errors.Is(err, fs.ErrExist) || p.begun && errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrExist) || (p.begun && errors.Is(err, fs.ErrNotExist)) {
 		return true, nil
 	} else if err != nil {
 		return false, err

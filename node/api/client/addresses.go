@@ -101,7 +101,7 @@ func (f fence) admits(scheme, base string) bool {
 // own addresses are sources. The caller holds b.mu.
 func (b *book) learn(source *address, list api.AddressList, now time.Time) {
 	fromNode, expires := source.isNode(), time.Unix(int64(list.Expires), 0)
-	if !source.given || !expires.After(now) || !fromNode && b.fromNode && b.expires.After(now) {
+	if !source.given || !expires.After(now) || (!fromNode && b.fromNode && b.expires.After(now)) {
 		return
 	}
 	b.fromNode, b.expires = fromNode, now.Add(min(expires.Sub(now), api.AddressListLifetime))

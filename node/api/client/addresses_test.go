@@ -67,7 +67,7 @@ func FuzzFence(f *testing.F) {
 			return
 		}
 		ip, _ := netip.ParseAddr(u.Hostname())
-		if u.Scheme != "https" || !strings.HasSuffix("."+u.Hostname(), ".zj.example") && !fence.ranges[0].Contains(ip) && !fence.ranges[1].Contains(ip) {
+		if u.Scheme != "https" || (!strings.HasSuffix("."+u.Hostname(), ".zj.example") && !fence.ranges[0].Contains(ip) && !fence.ranges[1].Contains(ip)) {
 			t.Errorf("admits(%q), which leads to %s", base, u)
 		}
 	})

@@ -109,7 +109,7 @@ func (b *batch) send(ctx context.Context, part []byte) error {
 		if err := b.flush(true); err != nil || len(b.open) == 0 {
 			return err
 		}
-		if b.begun || !IsBusy(err) && statusOf(err) != http.StatusTooManyRequests || time.Since(start) >= busyTimeout {
+		if b.begun || (!IsBusy(err) && statusOf(err) != http.StatusTooManyRequests) || time.Since(start) >= busyTimeout {
 			return err
 		}
 		select {

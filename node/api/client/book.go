@@ -54,7 +54,7 @@ type address struct {
 	probing   time.Time     // start of the running probe; zero if there is none
 }
 
-func (a *address) isMirror() bool { return a.untrusted || a.self != nil && a.self.Mirror }
+func (a *address) isMirror() bool { return a.untrusted || (a.self != nil && a.self.Mirror) }
 func (a *address) isNode() bool   { return a.self != nil && !a.isMirror() }
 
 // A book knows a client's addresses and chooses among them. Only calls start probes, so an idle client sends nothing.
@@ -123,7 +123,7 @@ func (b *book) survey(s *search, now time.Time) {
 		b.all = b.given
 	}
 	for _, a := range b.all {
-		if !a.due.IsZero() && !now.Before(a.due) || a.checked.IsZero() && (b.locates() || s.to != anywhere) {
+		if (!a.due.IsZero() && !now.Before(a.due)) || (a.checked.IsZero() && (b.locates() || s.to != anywhere)) {
 			b.probe(a, now)
 		}
 	}

@@ -60,7 +60,7 @@ func (c *Client) do(ctx context.Context, r request, try attempt) error {
 	if r.token != "" && c.book.single() && c.book.first().untrusted { // New has set it, and no list changes it
 		return ErrNoNode
 	}
-	if c.book.single() || r.to == firstNode && r.token == "" {
+	if c.book.single() || (r.to == firstNode && r.token == "") {
 		ctx, upload := c.watchUpload(ctx, r)
 		defer upload.Stop()
 		if err := try(ctx, c.book.first()); !errors.Is(err, errLacking) {
@@ -165,8 +165,8 @@ func (f *failover) goesOn(a *address, unsent bool, err error) bool {
 
 // concernsAddress reports whether another address might not have this problem. A rate limit is the caller's to obey.
 func (f *failover) concernsAddress(p api.Problem) bool {
-	return p.Status >= http.StatusInternalServerError && p.Receipt == nil || p.Status == http.StatusMisdirectedRequest ||
-		p.Status == http.StatusForbidden && f.to == anywhere // api.allow
+	return (p.Status >= http.StatusInternalServerError && p.Receipt == nil) || p.Status == http.StatusMisdirectedRequest ||
+		(p.Status == http.StatusForbidden && f.to == anywhere) // api.allow
 }
 
 // watched runs one attempt, and ends it if the address hangs. unsent means that it failed before there was a connection.

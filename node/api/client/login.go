@@ -39,7 +39,7 @@ func (c *Client) open(ctx context.Context, a *address, r request) (io.ReadCloser
 		return body, err
 	}
 	// The transport itself replays a GET on a broken connection.
-	if p.Code == string(api.StaleChallenge) || p.Code == string(api.Replayed) && r.body == nil {
+	if p.Code == string(api.StaleChallenge) || (p.Code == string(api.Replayed) && r.body == nil) {
 		a.challenge.Store(nil)
 		return openOnce(ctx, c, a, r)
 	}

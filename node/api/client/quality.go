@@ -24,7 +24,7 @@ const (
 	adverse // always final: the next address may call itself fresh and still lack a revocation of the last seconds
 )
 
-func (q quality) final() bool { return q.grade == adverse || q.grade != lacking && !q.notFresh }
+func (q quality) final() bool { return q.grade == adverse || (q.grade != lacking && !q.notFresh) }
 
 // replaces reports whether the caller should get a response of this quality instead of an earlier one.
 func (q quality) replaces(earlier quality) bool { return q.final() || q.grade >= earlier.grade }

@@ -102,7 +102,7 @@ func sameVerbs(en, zh format) bool {
 // Key returns text as the catalogue spells it: trimmed, with single spaces.
 func Key(text string) string {
 	for i := range len(text) {
-		if c := text[i]; c < ' ' || c > '~' || c == ' ' && (i == 0 || i == len(text)-1 || text[i-1] == ' ') {
+		if c := text[i]; c < ' ' || c > '~' || (c == ' ' && (i == 0 || i == len(text)-1 || text[i-1] == ' ')) {
 			return strings.Join(strings.Fields(text), " ")
 		}
 	}

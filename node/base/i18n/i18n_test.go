@@ -128,7 +128,7 @@ func FuzzChinese(f *testing.F) {
 	f.Add(strings.Repeat("reading a of b: line 3, ", 80))
 	f.Fuzz(func(t *testing.T, text string) {
 		got := ZH.Message(text)
-		if strings.Count(got, "\n") != strings.Count(text, "\n") || utf8.ValidString(text) && !utf8.ValidString(got) {
+		if strings.Count(got, "\n") != strings.Count(text, "\n") || (utf8.ValidString(text) && !utf8.ValidString(got)) {
 			t.Errorf("Message(%q) = %q", text, got)
 		}
 	})

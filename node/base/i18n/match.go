@@ -111,7 +111,7 @@ func newIndex(entries []Entry) *index {
 
 func letters(s string) (n int) {
 	for _, r := range s {
-		if 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' {
+		if ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') {
 			n++
 		}
 	}
@@ -240,7 +240,7 @@ func (f format) fits(n int, arg string) bool {
 	case 'q':
 		return balanced(arg) && strings.IndexAny(arg, `"'[…`) == 0
 	}
-	return balanced(arg) && (f.isClause(n) || !strings.Contains(arg, ": ") && !strings.Contains(arg, "; "))
+	return balanced(arg) && (f.isClause(n) || (!strings.Contains(arg, ": ") && !strings.Contains(arg, "; ")))
 }
 
 // isClause reports whether punctuation sets verb n off from the sentence, so that it can hold a whole message.

@@ -60,7 +60,7 @@ func changeOfTheft(old, next *list.Anchor) []finding {
 	switch was, is := old.CompromisedSince, next.CompromisedSince; {
 	case was == is:
 		return nil
-	case was.IsZero() || !is.IsZero() && is < was:
+	case was.IsZero() || (!is.IsZero() && is < was):
 		return []finding{{api.WarnClosedKey, phrase.New("the key of anchor %s (%s) is declared stolen since %s", next.ID, next.Name, is)}}
 	}
 	return []finding{{api.WarnBackdated, phrase.New("the key of anchor %s (%s) counts again at %s, when it was declared stolen", next.ID, next.Name, old.CompromisedSince)}}

@@ -46,7 +46,7 @@ func (r *record) behind(p *registry.Province) bool { return r.lacksList(p) || r.
 
 func (r *record) lacksList(p *registry.Province) bool {
 	h := p.Head
-	return h != nil && (h.Epoch > r.Epoch || h.Epoch == r.Epoch && h.TrustList.Number > r.List)
+	return h != nil && (h.Epoch > r.Epoch || (h.Epoch == r.Epoch && h.TrustList.Number > r.List))
 }
 
 // nextList examines the trust list that followed the last examined one, even if others have replaced it since.

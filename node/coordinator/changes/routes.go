@@ -64,7 +64,7 @@ func (w *Watcher) report(v *registry.View, only trust.Province) api.CountryChang
 			e.Name = nameOf(p)
 			out.History = append(out.History, e)
 		}
-		if r.lacksList(p) || r.Log.backlog && r.Log.lacksLeaves(p) {
+		if r.lacksList(p) || (r.Log.backlog && r.Log.lacksLeaves(p)) {
 			out.Behind = append(out.Behind, p.Code)
 		}
 	}
@@ -111,7 +111,7 @@ func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWa
 // settled reports whether the coordinator has withdrawn the member, or has pinned a head before the change.
 func settled(w api.ChangeWarning, e *national.Province) bool {
 	pin, before := e.Compromised, w.Before
-	return e.Status == national.Withdrawn || pin != nil && before != nil && pin.Head.Epoch == before.Epoch && pin.Head.Sequence <= before.Sequence
+	return e.Status == national.Withdrawn || (pin != nil && before != nil && pin.Head.Epoch == before.Epoch && pin.Head.Sequence <= before.Sequence)
 }
 
 func members(v *registry.View, only trust.Province) (all []*registry.Province) {

@@ -81,7 +81,7 @@ func TestForeignNames(t *testing.T) {
 		c.change(&next.Anchors[0])
 		member := &national.Province{Code: shanghai, Authorities: c.granted}
 		found := foreignNames(member, &list.List{Anchors: []list.Anchor{old}}, next)
-		if (len(found) == 0) != (c.want == "") || len(found) > 0 && !strings.Contains(found[0].text.String(), c.want) {
+		if (len(found) == 0) != (c.want == "") || (len(found) > 0 && !strings.Contains(found[0].text.String(), c.want)) {
 			t.Errorf("%s: found %v, want %q", name, found, c.want)
 		}
 		if again := foreignNames(member, next, next); again != nil {

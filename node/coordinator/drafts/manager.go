@@ -94,7 +94,7 @@ func (m *Manager) state() *state {
 // the next two numbers is kept. It was filled before a restart, and the node has not replayed its Raft log up to that point yet.
 func (s *state) obsolete(at slot) bool {
 	maySign := slices.ContainsFunc(s.keys, func(k *sm2sig.PublicKey) bool { return k.ID() == at.key })
-	return at.number <= s.inForce.Sequence || at.number <= s.inForce.Sequence+2 && !maySign
+	return at.number <= s.inForce.Sequence || (at.number <= s.inForce.Sequence+2 && !maySign)
 }
 
 // check returns the list in e with only the signature of key. It verifies that signature before it reads the payload.

@@ -29,7 +29,7 @@ func renewal(from, until, now trust.Time) api.Level {
 
 // earlier returns the earlier of two times, of which zero means none.
 func earlier(a, b trust.Time) trust.Time {
-	if a == 0 || b != 0 && b < a {
+	if a == 0 || (b != 0 && b < a) {
 		return b
 	}
 	return a

@@ -105,7 +105,7 @@ func sameServer(from, to *url.URL) bool {
 	port := func(u *url.URL) string {
 		return u.Scheme + ":" + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 	}
-	return strings.EqualFold(from.Hostname(), to.Hostname()) && (port(from) == port(to) || from.Scheme == "http" && port(to) == "https:443")
+	return strings.EqualFold(from.Hostname(), to.Hostname()) && (port(from) == port(to) || (from.Scheme == "http" && port(to) == "https:443"))
 }
 
 // ownWords returns an error for err that repeats nothing from the server.

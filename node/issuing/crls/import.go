@@ -65,7 +65,7 @@ func (s *scheduler) importFor(ctx context.Context, u use, all []found) (got impo
 		got.complete, err = s.importKind(ctx, u, complete, foreign)
 		own, _ := choose(u.partition, complete)
 		deltas = slices.DeleteFunc(deltas, func(f found) bool { // a search below a base also finds those of other partitions
-			return !u.partition.Covers(f.crl) || !f.crl.Scope.Named && (len(own) == 0 || f.entry != own[0].entry)
+			return !u.partition.Covers(f.crl) || (!f.crl.Scope.Named && (len(own) == 0 || f.entry != own[0].entry))
 		})
 	}
 	if len(deltas) > 0 {

@@ -104,7 +104,7 @@ func describe(p *registry.CRLPartition, results map[target]result) api.CRLPartit
 			LastSuccess: trust.Time(r.Success),
 			LastAttempt: trust.Time(r.At),
 			Error:       r.Fault,
-			Pending:     r.Pending || !tried && results != nil,
+			Pending:     r.Pending || (!tried && results != nil),
 			Complete:    r.Complete,
 			Delta:       r.Delta,
 		})

@@ -113,7 +113,7 @@ func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Findi
 	var last *verdict.Verdict
 	if err := nodetest.Until(w.ctx, "the verdict", func() (_ bool, err error) {
 		last, err = w.visitor().Client.Verify(w.ctx, verdict.Request{Credential: w.licences[id]})
-		return err == nil && last.Result == result && (code == "" && !last.Has(verdict.CRLStale) && !last.Has(verdict.CRLNotChecked) || last.Has(code)), nil
+		return err == nil && last.Result == result && ((code == "" && !last.Has(verdict.CRLStale) && !last.Has(verdict.CRLNotChecked)) || last.Has(code)), nil
 	}); err != nil {
 		w.Fatalf("the verdict on %s = %+v, want %s %s", id, last, result, code)
 	}
@@ -140,7 +140,7 @@ func (w *world) settled(n *nodetest.Node, partitions int) map[string]api.CRLPart
 func (w *world) wantHealth(all map[string]api.CRLPartition, id string, health api.CRLHealth, fault string) {
 	w.Helper()
 	p := all[id]
-	if a := p.Addresses[0]; p.Health != health || !strings.Contains(a.Error, fault) || (a.Error == "") != (fault == "") || fault == "" && a.LastSuccess == 0 {
+	if a := p.Addresses[0]; p.Health != health || !strings.Contains(a.Error, fault) || (a.Error == "") != (fault == "") || (fault == "" && a.LastSuccess == 0) {
 		w.Errorf("the CRL of %s = %+v, want %s and the error %q", id, p, health, fault)
 	}
 }

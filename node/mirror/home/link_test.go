@@ -116,7 +116,7 @@ func TestMirrorAndItsHome(t *testing.T) {
 func (c *city) tokenOpensNothing(t *testing.T) {
 	for _, rt := range node.Routes() {
 		method, path, _ := strings.Cut(rt.Pattern, " ")
-		allowed := rt.Token == "mirror" && method == http.MethodPost || strings.HasPrefix(path, files.Path) || rt.Pattern == "GET /v1/settings"
+		allowed := (rt.Token == "mirror" && method == http.MethodPost) || strings.HasPrefix(path, files.Path) || rt.Pattern == "GET /v1/settings"
 		if allowed || rt.Token == "" || rt.Token == "session" || path == "/v1/credentials/status" || path == "/v1/cluster/join" { // the last two check later
 			continue
 		}

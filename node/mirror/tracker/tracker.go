@@ -69,7 +69,7 @@ type report struct {
 
 // after reports whether m is the later report. A mirror that has taken new settings reports twice in one second.
 func (m report) after(other report) bool {
-	return m.LastContact > other.LastContact || m.LastContact == other.LastContact && m.Settings.Number > other.Settings.Number
+	return m.LastContact > other.LastContact || (m.LastContact == other.LastContact && m.Settings.Number > other.Settings.Number)
 }
 
 // Open reads the reports in cfg.File. A missing or damaged file counts as none.

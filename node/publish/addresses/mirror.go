@@ -74,7 +74,7 @@ func (m *mirror) fetch(ctx context.Context) bool {
 		}
 		cancel()
 	}
-	if held := m.held.Load(); newest.Expires.IsZero() || m.current(held) && newest.Expires < held.Expires {
+	if held := m.held.Load(); newest.Expires.IsZero() || (m.current(held) && newest.Expires < held.Expires) {
 		return len(m.sources) == 0
 	}
 	m.save(newest)

@@ -119,7 +119,7 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 	w.work += 1 + len(leaf.Signed)/64 // an event has about 64 bytes
 	why := w.log.province.NotCounting.Why(leaf.Position)
 	void := why.Voids()
-	if skip == wholeLeaf || why != statuslog.Counts && !void {
+	if skip == wholeLeaf || (why != statuslog.Counts && !void) {
 		return wholeLeaf, nil
 	}
 	batch, err := statuslog.ReadBatch(leaf.Signed)
@@ -127,7 +127,7 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 		return 0, err
 	}
 	for i, e := range batch.Entries(leaf.Position, leaf.Recorded) {
-		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindIssuance || void && !e.CanBeVoid() {
+		if i < skip || e.Kind == statuslog.KindCRL || e.Kind == statuslog.KindIssuance || (void && !e.CanBeVoid()) {
 			continue
 		}
 		if w.full() {
@@ -138,7 +138,7 @@ func (w *walk) read(leaf *statuslog.Leaf, skip int) (int, error) {
 			return 0, err
 		}
 		e.Void = void
-		if !void || after.Doubt() != nil && after.Doubt().Adverse() == e.Adverse() {
+		if !void || (after.Doubt() != nil && after.Doubt().Adverse() == e.Adverse()) {
 			w.add(&e, after)
 		}
 	}

@@ -140,7 +140,7 @@ func (h *handler) serve(c *route.Call) error {
 		c.W.WriteHeader(http.StatusNoContent)
 	case errors.Is(err, files.ErrMissing):
 		return route.NotFound("No such resource")
-	case errors.Is(err, files.ErrNotReady) || err != nil && ctx.Err() != nil:
+	case errors.Is(err, files.ErrNotReady) || (err != nil && ctx.Err() != nil):
 		return fmt.Errorf("%w: %v", consensus.ErrBusy, err)
 	case err != nil:
 		return err

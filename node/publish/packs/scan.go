@@ -149,7 +149,7 @@ func (s *scan) record(authority string, subject trust.Subject, entries []statusl
 		is := entries[i].Adverse()
 		if i == len(entries)-1 {
 			is = statuslog.HistoryLength(entries) > statuslog.MaxHistory || // a node would not read it
-				!staysValid(entries, now) || kind == statuslog.KindSeal && everOutOfUse(entries, now)
+				!staysValid(entries, now) || (kind == statuslog.KindSeal && everOutOfUse(entries, now))
 		}
 		if is != was {
 			s.history.Record(authority, kind, subject, is, entries[i].Recorded)

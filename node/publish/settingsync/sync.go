@@ -100,7 +100,7 @@ func (s *Service) read() error {
 	var c comparison
 	last := s.compared.Load()
 	err := s.host.Published.ReadNotes(func(r store.Reader) (err error) {
-		if c.writes, err = state.SettingsWrites(r); err != nil || last != nil && c.writes == last.writes {
+		if c.writes, err = state.SettingsWrites(r); err != nil || (last != nil && c.writes == last.writes) {
 			return err
 		}
 		c.held, err = state.LoadSettings(r)

@@ -118,7 +118,7 @@ func (f *Found) Check(r *FindRequest) error {
 			asked = identifier.LocalName(l.Type, l.Authority, r.LocalNumber)
 		}
 		switch {
-		case l.Type != r.Type || l.Authority != cmp.Or(r.Authority, l.Authority) || asked != "" && !slices.Contains(l.Names(), asked):
+		case l.Type != r.Type || l.Authority != cmp.Or(r.Authority, l.Authority) || (asked != "" && !slices.Contains(l.Names(), asked)):
 			return broken("licences", "only those with the type, authority and number of the request")
 		case asked == "" && l.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Same:
 			return broken("holders", "the whole number of the request, with its type")

@@ -119,7 +119,7 @@ func (s *Service) admit(ctx context.Context, r *record) query.Answer {
 
 // awaitsHome reports whether r is undelivered, or the copy of an open objection.
 func (s *Service) awaitsHome(r *record) bool {
-	return r.state() == api.ObjectionSending || r.Home != s.cfg.Own && isOpen(r.state())
+	return r.state() == api.ObjectionSending || (r.Home != s.cfg.Own && isOpen(r.state()))
 }
 
 // exchange sends r home and stores the result. It returns the outcome of the query.

@@ -123,7 +123,7 @@ func (w *world) decide(o api.Objection, d api.Decision) error {
 // want checks a refusal; the empty code means success.
 func (w *world) want(err error, code trust.RefusalCode) {
 	w.Helper()
-	if code == "" && err != nil || code != "" && !refusedAs(err, code) {
+	if (code == "" && err != nil) || (code != "" && !refusedAs(err, code)) {
 		w.Fatalf("got %v, want %q", err, code)
 	}
 }

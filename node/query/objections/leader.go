@@ -108,7 +108,7 @@ func (s *Service) maintain(ctx context.Context) error {
 			side = sideFiling
 		}
 		switch {
-		case r.Changed < oldest && (!r.Active || unreadable || side == sideFiling && r.Reason != ""):
+		case r.Changed < oldest && (!r.Active || unreadable || (side == sideFiling && r.Reason != "")):
 			expired = append(expired, r)
 			return
 		case unreadable:

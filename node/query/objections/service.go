@@ -149,7 +149,7 @@ func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (pa
 		return cmp.Or(cmp.Compare(b.created, a.created), bytes.Compare(a.id[:], b.id[:]))
 	})
 	start := slices.IndexFunc(all, func(e entry) bool { return e.id == before }) + 1
-	if err != nil || start == 0 && before != (trust.Digest{}) {
+	if err != nil || (start == 0 && before != (trust.Digest{})) {
 		return page, cmp.Or(err, ErrNotFound)
 	}
 	if all = all[start:]; len(all) > pageSize {
@@ -211,7 +211,7 @@ func (s *Service) issues(who Caller, r *record) bool {
 }
 
 func (s *Service) visible(who Caller, r *record) bool {
-	return s.issues(who, r) || r.from == s.cfg.Own && r.filer == who.Filer
+	return s.issues(who, r) || (r.from == s.cfg.Own && r.filer == who.Filer)
 }
 
 // due returns the home province's deadline, or the own one for the delivery.

@@ -42,7 +42,7 @@ func (s *Service) flag(ctx context.Context, records []*record) error {
 	disputing := func(r *record) bool { return disputes(r.state()) }
 	disputed := slices.ContainsFunc(records, disputing)
 	events, err := s.missingFlags(records[0].Filing.Claim.Identifier, disputed)
-	if len(events) > 0 && (len(sure) == 0 || disputed && !slices.ContainsFunc(sure, disputing)) {
+	if len(events) > 0 && (len(sure) == 0 || (disputed && !slices.ContainsFunc(sure, disputing))) {
 		return nil
 	}
 	if err == nil && len(events) > 0 {
@@ -71,7 +71,7 @@ func (s *Service) missingFlags(id string, disputed bool) (events []statuslog.Eve
 		return nil
 	}))
 	switch {
-	case err != nil || disputed && len(events) > 0:
+	case err != nil || (disputed && len(events) > 0):
 		return nil, err
 	case disputed:
 		return []statuslog.Event{statuslog.DisputeEvent(subjects[0], true)}, nil

@@ -164,7 +164,7 @@ func summary(a query.Answer) string {
 func (f *fixture) want(q query.Query, want string) query.Answer {
 	f.Helper()
 	a := f.home.Ask(f.Context(), q)
-	if summary(a) != want || a.ID != q.ID || a.Check() != nil || a.Fields != nil && q.Operation != query.Info || a.Found != nil && q.Operation != query.Search {
+	if summary(a) != want || a.ID != q.ID || a.Check() != nil || (a.Fields != nil && q.Operation != query.Info) || (a.Found != nil && q.Operation != query.Search) {
 		f.Errorf("Ask(%s) = %s with %v and %v, want %s", q.Operation, summary(a), a.Fields, a.Found, want)
 	}
 	return a
@@ -176,7 +176,7 @@ func (f *fixture) SubjectKey(trust.Digest) *statuslog.SubjectKey         { retur
 func (f *fixture) Linearize(context.Context) error                       { return f.raftErr }
 
 func (f *fixture) Events(_ trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
-	if f.loggedCredential == 0 || s != f.key.Subject(f.id) || authority != "" && authority != f.police.Code {
+	if f.loggedCredential == 0 || s != f.key.Subject(f.id) || (authority != "" && authority != f.police.Code) {
 		return nil, nil
 	}
 	return []statuslog.Entry{{Authority: f.police.Code, Recorded: f.now, Event: statuslog.Event{Kind: kind, Subject: s, Status: f.loggedCredential, Effective: f.now}}}, nil

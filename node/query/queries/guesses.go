@@ -93,7 +93,7 @@ func (g *guesses) limit(ctx context.Context, q *query.Query, attempt step) (a qu
 	}
 	var missed []state.NoteKey
 	switch r, refused := errors.AsType[*refusal](err); {
-	case r == errNotFound, err == nil && (q.Operation == query.Consent || a.Match != "" && a.Match != query.Same):
+	case r == errNotFound, err == nil && (q.Operation == query.Consent || (a.Match != "" && a.Match != query.Same)):
 		missed = keys
 	case refused && r.outcome == query.NotProvided && !slices.Contains(notSetUp, r):
 		missed = personal // GB/T 36906 has no code for "different", so stores invent one; a broken store must not lock out the requester

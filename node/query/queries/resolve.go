@@ -107,7 +107,7 @@ func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 	}
 	v, named := s.cfg.Registry.View(), identifier.Canonical(dialect.IdentifierIn(string(s.request.Code)))
 	s.concerns = slices.DeleteFunc(s.concerns, func(c loggedCredential) bool {
-		return !speaksFor(v, s.cfg.Own, c.Type, c.Issuer) || named != "" && c.record.Identifier != "" && c.Text() != named
+		return !speaksFor(v, s.cfg.Own, c.Type, c.Issuer) || (named != "" && c.record.Identifier != "" && c.Text() != named)
 	})
 	if len(s.concerns) == 0 {
 		return a, errStoreAnswer

@@ -57,7 +57,7 @@ func (in *inquiry) allowedByLaw(credentialType string, operations ...query.Opera
 	amongAll := slices.Contains(operations, query.Identity) || !in.closed(credentialType)
 	for _, r := range in.cfg.Settings().Rights {
 		if (r.Province == "*" || r.Province == string(in.q.From)) && (r.Authority == "*" || r.Authority == string(in.q.Authority)) &&
-			slices.ContainsFunc(r.Operations, wanted) && (len(r.Types) == 0 && amongAll || slices.Contains(r.Types, credentialType)) {
+			slices.ContainsFunc(r.Operations, wanted) && ((len(r.Types) == 0 && amongAll) || slices.Contains(r.Types, credentialType)) {
 			in.legalBasis = basisLaw
 			return true
 		}

@@ -113,7 +113,7 @@ func holdsStrayCode(v *registry.View, q query.Query) bool {
 	}
 	all, err := strictjson.Marshal(q) // checkQuery refuses what cannot be encoded
 	codes := v.Patterns()
-	return err == nil && codes.HoldsLive(string(all)) || codes.IsLiveNumber(q.Purpose)
+	return (err == nil && codes.HoldsLive(string(all))) || codes.IsLiveNumber(q.Purpose)
 }
 
 // Destination is like HomeOf, but also places two kinds of unlisted issuer, because existing clients cannot name a province. A region
@@ -148,7 +148,7 @@ func HomeOf(v *registry.View, id string) (trust.Province, error) {
 	region, _ := identifier.Home(licence.Issuer)
 	if p := v.Provinces[region]; lists(p) {
 		return region, nil
-	} else if v.National == nil || p != nil && p.Entry != nil && !p.Counts() {
+	} else if v.National == nil || (p != nil && p.Entry != nil && !p.Counts()) {
 		return "", errUnavailable
 	}
 	var homes []trust.Province
@@ -238,7 +238,7 @@ func checkQuery(q *query.Query) error {
 	case query.Identity:
 		complete = person
 	case query.Compare:
-		complete = complete || person && q.Type != ""
+		complete = complete || (person && q.Type != "")
 	}
 	switch {
 	case !complete || q.Authority == "":

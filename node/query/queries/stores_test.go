@@ -32,8 +32,8 @@ func (s *library) Find(_ context.Context, r adapter.FindRequest) (adapter.Found,
 		s.before(r)
 	}
 	return adapter.Found{Licences: slices.DeleteFunc(append([]adapter.Licence{}, s.licences...), func(l adapter.Licence) bool {
-		return !s.careless && (l.Type != r.Type || r.Identifier != "" && l.Identifier != r.Identifier || l.HeldBy(r.Holder) == query.Different ||
-			r.LocalNumber != "" && !strings.EqualFold(strings.TrimSpace(l.LocalNumber), r.LocalNumber))
+		return !s.careless && (l.Type != r.Type || (r.Identifier != "" && l.Identifier != r.Identifier) || l.HeldBy(r.Holder) == query.Different ||
+			(r.LocalNumber != "" && !strings.EqualFold(strings.TrimSpace(l.LocalNumber), r.LocalNumber)))
 	})}, nil
 }
 

@@ -117,7 +117,7 @@ func byHolder(x *exchange, q query.Query, item func(id string, a query.Answer) (
 		} else if err != nil {
 			return nil, err
 		}
-		if _, barred := dialect.NotInForce[a.Status]; barred || number != "" && a.Fields[dialect.Number] != number {
+		if _, barred := dialect.NotInForce[a.Status]; barred || (number != "" && a.Fields[dialect.Number] != number) {
 			continue
 		}
 		next, err := item(q.Identifier, a)

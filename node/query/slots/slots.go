@@ -101,7 +101,7 @@ func (p *Pool) withdraw(u *user, granted chan struct{}) bool {
 }
 
 func (p *Pool) mayTake(u *user) bool {
-	return u.held < p.limits.Own || u.held < p.limits.Most && u.held-p.limits.Own < maxPerFree*p.free
+	return u.held < p.limits.Own || (u.held < p.limits.Most && u.held-p.limits.Own < maxPerFree*p.free)
 }
 
 func (p *Pool) take(u *user) {
@@ -124,7 +124,7 @@ func (p *Pool) leave(u *user) {
 	for {
 		var next *user
 		for _, u := range p.users {
-			if len(u.waiting) > 0 && p.mayTake(u) && (next == nil || u.held < next.held || u.held == next.held && u.served < next.served) {
+			if len(u.waiting) > 0 && p.mayTake(u) && (next == nil || u.held < next.held || (u.held == next.held && u.served < next.served)) {
 				next = u
 			}
 		}

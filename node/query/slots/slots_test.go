@@ -24,7 +24,7 @@ func TestHungProvincesStarveNoOther(t *testing.T) {
 	for i := range 31 {
 		held := fill(t.Context(), p, trust.Province(fmt.Sprint(i)))
 		all = append(all, held...)
-		if len(held) < 64 || len(held) > 512 || i < 4 && len(held) != 512 {
+		if len(held) < 64 || len(held) > 512 || (i < 4 && len(held) != 512) {
 			t.Errorf("province %d holds %d slots, want 64 to 512, and 512 while the pool lasts", i, len(held))
 		}
 	}

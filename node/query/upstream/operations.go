@@ -127,7 +127,7 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 			return query.Answer{Outcome: query.Answered, Match: query.CannotTell} // a failure would reveal the miss without counting it
 		}
 		if holder := respell(claimed, stored.Fields); holder != query.Different {
-			if a = call(); a.Match == "" || a.Match == query.Same && holder != query.Same {
+			if a = call(); a.Match == "" || (a.Match == query.Same && holder != query.Same) {
 				a = query.Answer{Outcome: query.Answered, Match: query.CannotTell}
 			}
 		}

@@ -76,7 +76,7 @@ func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *databas
 // isSystemError reports whether opening failed because of a lock, disk space or permissions. A missing file counts as damage.
 func isSystemError(err error) bool {
 	var number syscall.Errno
-	return errors.Is(err, ErrNoSpace) || errors.As(err, &number) && number != syscall.ENOENT || strings.Contains(err.Error(), "lock held")
+	return errors.Is(err, ErrNoSpace) || (errors.As(err, &number) && number != syscall.ENOENT) || strings.Contains(err.Error(), "lock held")
 }
 
 func (s *database) open() (err error) {

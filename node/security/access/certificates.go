@@ -39,7 +39,7 @@ func (p *Principal) parseCertificate() error {
 		return err
 	case c.Digest().String() != p.Digest:
 		return errors.New("digest is not the SM3 of the certificate")
-	case c.SM2Key() == nil || c.CA || c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0:
+	case c.SM2Key() == nil || c.CA || (c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0):
 		return errors.New("want an SM2 certificate for signing that is not a CA's")
 	}
 	p.enrolled = c

@@ -28,7 +28,7 @@ type unpacker struct {
 // was missing or bad: a table with a gap would name the wrong client.
 func (u *unpacker) unpack(line uint64, block []byte) (entries []Entry) {
 	previous, n := binary.Uvarint(block)
-	if n <= 0 || previous != 0 && (previous != u.again.line || u.again.full()) {
+	if n <= 0 || (previous != 0 && (previous != u.again.line || u.again.full())) {
 		return nil
 	}
 	if previous == 0 {

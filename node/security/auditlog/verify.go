@@ -67,7 +67,7 @@ func (s *scanner) foreign(w Witness) bool {
 
 // checkStart accounts for the lines before the first one. Each witness of such a line has expired by its auditor's date, or is a finding.
 func (s *scanner) checkStart(numbers []uint64) {
-	if len(numbers) == 0 || len(s.Findings) > 0 && s.Findings[0].Segment <= numbers[0] {
+	if len(numbers) == 0 || (len(s.Findings) > 0 && s.Findings[0].Segment <= numbers[0]) {
 		return
 	}
 	missing := numbers[0] == 1 && s.Lines.From > 1

@@ -111,7 +111,7 @@ func TestCrashIsNotTampering(t *testing.T) {
 			s.mark.Store(&Witness{Number: mark.Number, Digest: mark.Digest})
 			check(os.WriteFile(s.cfg.Checkpoint, earlier, 0o600))
 			before, state := must(Verify(s.check())), s.run()
-			after, crashed := must(Verify(s.check())), rest != "" || written > 0 && written < 9
+			after, crashed := must(Verify(s.check())), rest != "" || (written > 0 && written < 9)
 			if before.Err() != nil || state.Tampered || after.Err() != nil || len(after.Unsigned) != written%2 || crashed != (after.Crashes != nil) {
 				t.Errorf("%d lines and %q: %+v, after the restart %+v", written, rest, before, after)
 			}

@@ -107,7 +107,7 @@ func Verify(raw []byte, pin Pin) (*Signed, error) {
 	if err != nil {
 		return nil, err
 	}
-	if pin.Province != "" && d.Province != pin.Province || pin.Cluster != "" && d.Cluster != pin.Cluster {
+	if (pin.Province != "" && d.Province != pin.Province) || (pin.Cluster != "" && d.Cluster != pin.Cluster) {
 		return nil, trust.Refuse(trust.BadSignature, "the province settings are for cluster %.64q of %s, not for %q of %s; "+
 			"publish from this cluster's key directory", d.Cluster, d.Province, pin.Cluster, pin.Province)
 	}

@@ -70,7 +70,7 @@ func TestOpen(t *testing.T) {
 		if err == nil {
 			err = v.Enforce(slog.New(slog.DiscardHandler))
 		}
-		if (err == nil) != (c.want == "") || err != nil && !strings.HasPrefix(err.Error(), string(c.want)+": node.yaml") {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.HasPrefix(err.Error(), string(c.want)+": node.yaml")) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
 	}

@@ -103,7 +103,7 @@ func NewAuthorities(roots []*certs.Certificate, revoked ...trust.KeyID) *Authori
 
 // Revokes reports whether a key of p is revoked. a may be nil.
 func (a *Authorities) Revokes(p *Peer) bool {
-	return a != nil && (a.revoked[p.Sign.SigningKey()] || p.Encrypt != nil && a.revoked[p.Encrypt.SigningKey()])
+	return a != nil && (a.revoked[p.Sign.SigningKey()] || (p.Encrypt != nil && a.revoked[p.Encrypt.SigningKey()]))
 }
 
 var errNoAuthority = errors.New("no CA is configured for TLCP peers")

@@ -83,7 +83,7 @@ func TestPeerCertificates(t *testing.T) {
 		}), "same key"},
 	} {
 		check := func(judge *Conn, err error) {
-			if (err == nil) != (tt.want == "") || err != nil && (!strings.Contains(err.Error(), tt.want) || judge.State().Peer != nil) {
+			if (err == nil) != (tt.want == "") || (err != nil && (!strings.Contains(err.Error(), tt.want) || judge.State().Peer != nil)) {
 				t.Errorf("%s, judged by the client %t: Handshake() = %v, want %q", name, judge.client, err, tt.want)
 			}
 		}
@@ -119,7 +119,7 @@ func TestConfigDecides(t *testing.T) {
 		a, b := sockets(t)
 		cc, sc := configs()
 		change(cc, sc)
-		if err, _ := shake(Client(a, cc), Server(b, sc)); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err, _ := shake(Client(a, cc), Server(b, sc)); (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("Handshake() = %v, want %q", err, want)
 		}
 	}

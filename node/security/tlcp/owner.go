@@ -31,7 +31,7 @@ func oneOwner(sign, encrypt *certs.Certificate) bool {
 		return false
 	}
 	hosts := hostsOf(sign)
-	return differInRole(signName, encryptName) || len(hosts) > 0 && slices.Equal(hosts, hostsOf(encrypt))
+	return differInRole(signName, encryptName) || (len(hosts) > 0 && slices.Equal(hosts, hostsOf(encrypt)))
 }
 
 // splitSubject returns the common name in lower case and the other attributes. The name is empty unless there is exactly one, and all

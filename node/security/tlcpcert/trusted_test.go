@@ -39,7 +39,7 @@ func TestRevokedKeysInACAFile(t *testing.T) {
 		"without a CA":   {good[len(ca.PEM()):], false},
 	} {
 		mustWrite(t, ca.File, c.text)
-		if got, err := tlcpcert.ReadTrusted(ca.File); (err == nil) != c.ok || c.ok && !slices.Equal(got.Revoked, keys) {
+		if got, err := tlcpcert.ReadTrusted(ca.File); (err == nil) != c.ok || (c.ok && !slices.Equal(got.Revoked, keys)) {
 			t.Errorf("ReadTrusted(%s) = %v, %v, want success %t and both keys", name, got.Revoked, err, c.ok)
 		}
 	}

@@ -94,7 +94,7 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 		return "", nil
 	}
 	entry, ok := list.Province(code)
-	if !ok || entry.Status != national.Admitted && !server {
+	if !ok || (entry.Status != national.Admitted && !server) {
 		return "", fmt.Errorf("the TLCP certificates are for %s, which national list %d does not admit", code, list.Sequence)
 	}
 	// A private CA has no CAs below it, so its name says whose nodes it may certify. Paths match issuers by their canonical name,

@@ -41,7 +41,7 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	check := func(name string, p *tlcp.Peer, at time.Time, want string) {
 		t.Helper()
 		got, err := f.verify(p, true, at)
-		if want == "" && (err != nil || got != sh) || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if (want == "" && (err != nil || got != sh)) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("verify(%s) = %q, %v, want error %q", name, got, err, want)
 		}
 	}

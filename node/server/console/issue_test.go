@@ -121,7 +121,7 @@ func (o *issueOffice) wantBatches(want uint64) {
 func (o *issueOffice) wantVerdict(code string, want verdict.Result, announced string) {
 	o.Helper()
 	v, err := o.elsewhere.Client.Verify(o.Context(), verdict.Request{Credential: code})
-	if err != nil || v.Result != want || want != verdict.Valid && !strings.Contains(announced, v.Reasons[0].ZH) {
+	if err != nil || v.Result != want || (want != verdict.Valid && !strings.Contains(announced, v.Reasons[0].ZH)) {
 		o.Fatalf("Verify() = %+v, %v, want %s and %q", v, err, want, announced)
 	}
 }

@@ -33,7 +33,7 @@ func TestPatrolUpgrade(t *testing.T) {
 	}}
 	proxy.ModifyResponse = func(r *http.Response) error {
 		name, old := path.Base(r.Request.URL.Path), r.Header.Get(console.VersionHeader)
-		if !begun.Load() || name == "verdict.wasm" && !finished.Load() {
+		if !begun.Load() || (name == "verdict.wasm" && !finished.Load()) {
 			return nil
 		}
 		r.Header.Set(console.VersionHeader, "next")

@@ -137,7 +137,7 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 	} {
 		*log = fakeAudit{failing: c.failing}
 		got := f.Send(c.Request)
-		if got.Code != c.status || strings.Join(log.calls, " ") != c.calls || c.about != "" && !slices.Contains(log.about, c.about) {
+		if got.Code != c.status || strings.Join(log.calls, " ") != c.calls || (c.about != "" && !slices.Contains(log.about, c.about)) {
 			t.Errorf("%s = %d, %q about %q, want %d, %q about %q", c.Path, got.Code, log.calls, log.about, c.status, c.calls, c.about)
 		}
 	}

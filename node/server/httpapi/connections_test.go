@@ -225,7 +225,7 @@ func TestOneByteASecond(t *testing.T) {
 				if took := time.Since(begun); took < 5*time.Second || took > 15*time.Second {
 					t.Errorf("the connection ended after %s, want about %s", took, route.ReadTimeout)
 				}
-				if got := strings.TrimPrefix(string(answer), "HTTP/1.1 "); c.want == "" && len(got) > 0 && got[0] != '4' || !strings.HasPrefix(got, c.want) {
+				if got := strings.TrimPrefix(string(answer), "HTTP/1.1 "); (c.want == "" && len(got) > 0 && got[0] != '4') || !strings.HasPrefix(got, c.want) {
 					t.Errorf("answer %.60q, want status %q", answer, c.want)
 				}
 				_ = here.Close()

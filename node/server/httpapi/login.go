@@ -23,7 +23,7 @@ func (h *sessionHandler) showChallenge(c *route.Call) error {
 // byCertificate turns a signature or a TLCP client certificate into a bearer token, like asBearer. It leaves a failure to the guard, so
 // that the route counts and records it like a wrong token.
 func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
-	if h.signatures == nil || !api.Signed(r) && r.Header.Get(api.LoginHeader) != "tlcp" {
+	if h.signatures == nil || (!api.Signed(r) && r.Header.Get(api.LoginHeader) != "tlcp") {
 		return r
 	}
 	r = r.Clone(r.Context())

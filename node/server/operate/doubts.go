@@ -79,7 +79,7 @@ func (w *doubtWatch) count(ctx context.Context) error {
 			continue
 		}
 		next := doubtCount{last.subjects, doubtCause{p.List.Digest, p.Entry.Epoch, p.Truncated, len(p.NotCounting)}, p.Log.Root}
-		if next.cause != last.cause || last.subjects > 0 && next.log != last.log {
+		if next.cause != last.cause || (last.subjects > 0 && next.log != last.log) {
 			if next.subjects, err = state.CountDoubts(db, p, ctx.Err); err != nil {
 				return err
 			}

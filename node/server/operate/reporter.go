@@ -181,7 +181,7 @@ func (r *Reporter) timePublications(ctx context.Context) error {
 		if size := logSize(); size > before && registry.Leading() {
 			start := time.Now()
 			wait, cancel := context.WithTimeout(ctx, publicationLimit)
-			if r.cfg.Federation.AwaitPublished(wait, size) == nil || wait.Err() != nil && registry.Leading() {
+			if r.cfg.Federation.AwaitPublished(wait, size) == nil || (wait.Err() != nil && registry.Leading()) {
 				r.publications.Observe(time.Since(start).Seconds())
 			}
 			cancel()

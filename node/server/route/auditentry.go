@@ -78,7 +78,7 @@ func (t *AuditEntry) conclude(status int) {
 	}
 	t.concluded = true
 	e := t.entry
-	e.Outcome, e.Refused = cmp.Or(e.Outcome, strconv.Itoa(status)), e.Refused || status >= 400 && status < 500
+	e.Outcome, e.Refused = cmp.Or(e.Outcome, strconv.Itoa(status)), e.Refused || (status >= 400 && status < 500)
 	succeeded := status < 400 && !e.Refused
 	switch {
 	case t.class == AuditNone && status != http.StatusUnauthorized && status != http.StatusForbidden:

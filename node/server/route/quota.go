@@ -150,7 +150,7 @@ func (b *BodyQuota) victims(from netip.Prefix, n int) (victims []*Claim, enough 
 	}
 	for _, c := range slices.SortedFunc(maps.Keys(b.moving), func(x, y *Claim) int { return b.shares[y.from] - b.shares[x.from] }) {
 		share, slow := b.shares[c.from], time.Since(b.moving[c].begun) > ReadTimeout
-		if c.from != from && (share > b.shares[from]+n || slow && share > ordinaryShare) {
+		if c.from != from && (share > b.shares[from]+n || (slow && share > ordinaryShare)) {
 			victims = append(victims, c)
 			if lacking -= c.used; lacking <= 0 {
 				return victims, true

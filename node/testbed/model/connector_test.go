@@ -281,7 +281,7 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 			t.logged(t.node, &draft{licence: licences[i]}, f, api.Position{Position: receipt.Position, Index: indexes[i]}, false)
 		}
 	}
-	if !answer.ok() && !answer.refused() || t.chance("crash after", 15) {
+	if (!answer.ok() && !answer.refused()) || t.chance("crash after", 15) {
 		return nil, errCrash
 	}
 	return &http.Response{StatusCode: answer.status, Body: io.NopCloser(bytes.NewReader(answer.body))}, nil

@@ -146,12 +146,12 @@ func (w *world) visitAll(l *licence, endpoints []*endpoint, turn int) (all []*vi
 	var group sync.WaitGroup
 	for i, n := range running(w.verifiers()) {
 		for j, d := range endpoints {
-			if !d.at.has(n) || !l.enrolled() && d.scope == model.Status || d.serves != nil && !d.serves(n, l) {
+			if !d.at.has(n) || (!l.enrolled() && d.scope == model.Status) || (d.serves != nil && !d.serves(n, l)) {
 				continue
 			}
 			v := &visit{world: w, endpoint: d, node: n, licence: l, turn: turn + i + j}
 			v.route = d.routes[v.turn/3%len(d.routes)]
-			v.Statement = model.Statement{Endpoint: d.name, Scope: d.scope, Says: model.Unknown, Live: d.source == ownState || d.source == homeState && atHome(n, l) && n.mirror == nil}
+			v.Statement = model.Statement{Endpoint: d.name, Scope: d.scope, Says: model.Unknown, Live: d.source == ownState || (d.source == homeState && atHome(n, l) && n.mirror == nil)}
 			all = append(all, v)
 			group.Go(func() { d.ask(v) })
 		}
@@ -397,7 +397,7 @@ func (l *licence) name(byIdentifier bool) object {
 	if l.truth.File {
 		return object{"file": l.signed}
 	}
-	if byIdentifier && l.identifier != "" || !l.hasCodes() {
+	if (byIdentifier && l.identifier != "") || !l.hasCodes() {
 		return object{"identifier": l.identifier}
 	}
 	return object{"handle": l.handleText()}

@@ -229,7 +229,7 @@ func (w *world) expect(l *licence) {
 				want |= w.truth.WhenOverdue(model.Credential{Authority: maker.Code}, want, int64(now()))
 			}
 			refused := h.endpoint.source == homeState && !w.entry(l.home()).MayGrant(l.authority().ownType) // its events no longer bind the store
-			if h.endpoint.neverInvalid && want&model.Invalid != 0 || refused || h.excused {
+			if (h.endpoint.neverInvalid && want&model.Invalid != 0) || refused || h.excused {
 				want |= model.Unknown
 			}
 			if w.current(h.node) && h.Says&want == 0 {

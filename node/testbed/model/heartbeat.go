@@ -32,7 +32,7 @@ func (w *World) overdueInterval(c Credential, t int64) *Fact {
 // A document that is older than c cannot have missed its revocation.
 func (w *World) hidesOverdue(n *Node, c Credential, s Statement) bool {
 	f := w.overdueInterval(c, s.AsOf)
-	return f != nil && s.Says == Valid && !s.EventsOnly && (s.Live && n.knows[f] || f.AcknowledgedBefore(s.AsOf) && c.Issued < s.AsOf)
+	return f != nil && s.Says == Valid && !s.EventsOnly && ((s.Live && n.knows[f]) || (f.AcknowledgedBefore(s.AsOf) && c.Issued < s.AsOf))
 }
 
 // WhenOverdue returns what becomes of the answers that Healed gives about c if its authority's heartbeat is overdue now. Nothing is valid, and a

@@ -97,7 +97,7 @@ func (w *World) CatchUp(n *Node) {
 // Agree records that the clusters of these provinces have exchanged everything.
 func (w *World) Agree(provinces []string, now int64) {
 	for _, f := range w.facts {
-		if f.Kind.Record() == NationalList || slices.Contains(provinces, f.Province) && !f.Open() {
+		if f.Kind.Record() == NationalList || (slices.Contains(provinces, f.Province) && !f.Open()) {
 			f.published = true
 			for _, p := range provinces {
 				w.Acknowledge(f, p, now)
@@ -194,8 +194,8 @@ func (w *World) split(n *Node, c Credential, s Statement) (facts, optional []*Fa
 		if !f.concerns(c, s.Scope) {
 			continue
 		}
-		must := s.Live && n.knows[f] || f.AcknowledgedBefore(s.AsOf)
-		if !must || f.truncated && (s.Says != Valid || w.lifted(f)) {
+		must := (s.Live && n.knows[f]) || f.AcknowledgedBefore(s.AsOf)
+		if !must || (f.truncated && (s.Says != Valid || w.lifted(f))) {
 			optional = append(optional, f)
 		}
 		facts = append(facts, f)
@@ -230,7 +230,7 @@ func states(facts, optional []*Fact) iter.Seq[[]*Fact] {
 				return yield(known)
 			}
 			f := rest[0]
-			must, ordered := !slices.Contains(optional, f), f.Kind.Record() != StatusLog || !f.Open() && !f.restated
+			must, ordered := !slices.Contains(optional, f), f.Kind.Record() != StatusLog || (!f.Open() && !f.restated)
 			if (must || !ordered || !ended[f.Kind.Record()]) && !walk(append(known, f), rest[1:], ended) {
 				return false
 			}

@@ -101,7 +101,7 @@ func TestWhatANodeMustKnow(t *testing.T) {
 		w.Acknowledge(s.revocation, home, acknowledged)
 		n, statement := row.last(s)
 		err := w.Check(n, c, []Statement{statement}, now)
-		if (err == nil) != (row.wrong == "") || err != nil && !strings.Contains(err.Error(), row.wrong) {
+		if (err == nil) != (row.wrong == "") || (err != nil && !strings.Contains(err.Error(), row.wrong)) {
 			t.Errorf("%s: Check = %v, want %q", row.name, err, row.wrong)
 		}
 	}

@@ -210,7 +210,7 @@ func (w *world) run(steps int) {
 	var urn []operation
 	for i, o := range operations {
 		named := func(list string) bool { return slices.Contains(strings.Split(list, ","), o.name) }
-		if !named(*without) && (i < basicOperations || named(*only) || *only == "" && w.chance("in this history", 67)) {
+		if !named(*without) && (i < basicOperations || named(*only) || (*only == "" && w.chance("in this history", 67))) {
 			urn = append(urn, slices.Repeat([]operation{o}, o.weight)...)
 		}
 	}

@@ -151,7 +151,7 @@ func (w *world) revokeByNumber() bool {
 
 // underNumber reports whether an endpoint that takes one name is given the local name.
 func (v *visit) underNumber() bool {
-	return v.licence.byNumber || v.licence.localNumber != "" && v.turn%5 < 2
+	return v.licence.byNumber || (v.licence.localNumber != "" && v.turn%5 < 2)
 }
 
 // name returns the members by which the request names the licence.

@@ -39,7 +39,7 @@ func judgeUnanchored(c Credential, status Answer, of *[kinds][]*Fact) Answer {
 	stated := func(k Kind) bool { return len(of[k]) > 0 }
 	barred := len(of[Standing]) > 0 && judgeAnchor(c, of[Standing], of[Compromise]) == Invalid // a rejected entry still speaks against its signer
 	// The other anchor of a shared certificate may count, and then rule V7 applies.
-	barred = barred || c.Shared && judgeProvince(c, of[Membership]) == Invalid
+	barred = barred || (c.Shared && judgeProvince(c, of[Membership]) == Invalid)
 	if c.Forged || barred || status != Valid || lastIs(of[Completeness], "stated") || slices.ContainsFunc([]Kind{Certificate, Seal, SealByMaker, CRL, RootCRL}, stated) {
 		return Unknown | Invalid
 	}

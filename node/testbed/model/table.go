@@ -42,7 +42,7 @@ func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
 	case e == nil || e.Status == "valid":
 	case Final(e.Status):
 		return errors.New("the licence has a final status")
-	case f.Status == "valid" && (e.Status != "other" && row.Changed < e.Since || row.Changed < causes[e]):
+	case f.Status == "valid" && ((e.Status != "other" && row.Changed < e.Since) || row.Changed < causes[e]):
 		return errors.New("the row is older than the status that it lifts")
 	}
 	return nil

@@ -42,7 +42,7 @@ func (w *world) replaceToken() bool {
 	old.knows[n] = w.sendSettings(n) || old.knows[n]
 	time.Sleep(2 * time.Second)
 	for _, other := range running(p.nodes) {
-		old.knows[other] = old.knows[other] || old.knows[n] && other.host.Side() == n.host.Side()
+		old.knows[other] = old.knows[other] || (old.knows[n] && other.host.Side() == n.host.Side())
 	}
 	return true
 }

@@ -170,7 +170,7 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 	} {
 		a = worst(a, step)
 	}
-	if c.File && !slices.ContainsFunc(of[Affirmation], func(f *Fact) bool { return f.About == c.Licence }) || s == Extended {
+	if (c.File && !slices.ContainsFunc(of[Affirmation], func(f *Fact) bool { return f.About == c.Licence })) || s == Extended {
 		a = worst(a, Unknown)
 	}
 	if c.Forged {

@@ -92,7 +92,7 @@ func findForeign(t *testing.T, dir string, seen map[trust.Digest]bool, root *cer
 	below := stranger.Subordinate("另一根下的认证中心")
 	foreign := []*certs.Certificate{below.Certificate}
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
-		if ext := filepath.Ext(path); err != nil || d.IsDir() || ext != ".pem" && ext != ".crt" {
+		if ext := filepath.Ext(path); err != nil || d.IsDir() || (ext != ".pem" && ext != ".crt") {
 			return err
 		}
 		for _, c := range readPEM(t, path) {

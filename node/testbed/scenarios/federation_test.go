@@ -104,7 +104,7 @@ func judge(t *testing.T, ctx context.Context, n *nodetest.Node, in verdict.Reque
 // wants checks a verdict's result and reason. An empty code requires that no reason is decisive.
 func wants(t *testing.T, what string, v *verdict.Verdict, result verdict.Result, code verdict.Finding) {
 	t.Helper()
-	if v.Result != result || code != "" && !v.Has(code) || code == "" && len(v.Reasons) > 0 {
+	if v.Result != result || (code != "" && !v.Has(code)) || (code == "" && len(v.Reasons) > 0) {
 		t.Errorf("%s: Verify() = %s, want %s %q", what, explain(v), result, code)
 	}
 }

@@ -213,7 +213,7 @@ func (l *loss) insist(ctx context.Context, signed []byte) (receipt api.Receipt, 
 	for {
 		receipt, err = l.f.Clusters[0].Nodes[0].Client.PushBatch(ctx, l.police.Token, signed)
 		var problem *client.ProblemError
-		if err == nil || errors.As(err, &problem) && problem.Status < 500 {
+		if err == nil || (errors.As(err, &problem) && problem.Status < 500) {
 			return receipt, err
 		}
 		select {

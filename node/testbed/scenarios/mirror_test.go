@@ -213,7 +213,7 @@ func TestWrongClock(t *testing.T) {
 					shift.Store(int64(offset))
 					w.awaitState(m, "the mirror doubts its clock", func(s api.NodeState) bool { return s.Clock != "" })
 					v, err := m.Client.Verify(w.ctx, verdict.Request{Credential: code, AcceptStale: true})
-					if p, ok := errors.AsType[*client.ProblemError](err); !(ok && p.Code == "not-ready" || err == nil && v.Result == verdict.Indeterminate) {
+					if p, ok := errors.AsType[*client.ProblemError](err); !((ok && p.Code == "not-ready") || (err == nil && v.Result == verdict.Indeterminate)) {
 						t.Errorf("Verify() = %+v, %v, want indeterminate or not-ready", v, err)
 					}
 					if m.Ready(w.ctx) == nil {

@@ -88,7 +88,7 @@ func (m *managed) wantToken(when, token string, works bool, at ...*nodetest.Node
 	m.Helper()
 	for _, n := range at {
 		_, err := n.Client.Settings(m.ctx, token)
-		if p, refused := errors.AsType[*client.ProblemError](err); works && err != nil || !works && (!refused || p.Status != http.StatusUnauthorized) {
+		if p, refused := errors.AsType[*client.ProblemError](err); (works && err != nil) || (!works && (!refused || p.Status != http.StatusUnauthorized)) {
 			m.Errorf("%s: Settings() at %s = %v, want the token to work: %t", when, n.Name, err, works)
 		}
 	}

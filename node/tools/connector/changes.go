@@ -175,14 +175,14 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	stated := cmp.Or(r.effective, trust.Time(r.at/1e6)) // zero if the row has no time
 	e, _ := r.event(h.subject, stated)
 	logged := slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool {
-		return !l.Void && l.Status == e.Status && (l.Effective == stated || stated.IsZero() && r.links != "" || e.Kind == statuslog.KindIssuance) &&
+		return !l.Void && l.Status == e.Status && (l.Effective == stated || (stated.IsZero() && r.links != "") || e.Kind == statuslog.KindIssuance) &&
 			reflect.DeepEqual([]any{l.Predecessor, l.Successor, l.Corrects}, []any{e.Predecessor, e.Successor, e.Corrects})
 	})
 	// A row about a subject may settle a doubt that only other provinces have, so its time matters even if its status is in force here.
-	news := r.links != "" || e.Kind == statuslog.KindIssuance || e.Kind == statuslog.KindAffirmation && s.Entry == nil ||
-		r.bySubject && (stated > s.Since || !stated.IsZero() && r.status == statuslog.StatusValid && !e.Expires.IsZero()) ||
-		s.VoidEnd != nil && (e.Kind == statuslog.KindAffirmation || !e.Expires.IsZero()) ||
-		r.status == statuslog.StatusValid && e.Expires > now && e.Expires != s.Expires // see supplement for a passed end
+	news := r.links != "" || e.Kind == statuslog.KindIssuance || (e.Kind == statuslog.KindAffirmation && s.Entry == nil) ||
+		(r.bySubject && (stated > s.Since || (!stated.IsZero() && r.status == statuslog.StatusValid && !e.Expires.IsZero()))) ||
+		(s.VoidEnd != nil && (e.Kind == statuslog.KindAffirmation || !e.Expires.IsZero())) ||
+		(r.status == statuslog.StatusValid && e.Expires > now && e.Expires != s.Expires) // see supplement for a passed end
 	adverse := s.Status != statuslog.StatusValid && s.Status != statuslog.StatusInDoubt
 	switch {
 	case r.key.kind() == 0, r.flaw.hidesStatus() && (s.Status != statuslog.StatusValid || e.Kind == statuslog.KindIssuance):
@@ -192,7 +192,7 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	case r.effective > now.Add(clockSlack):
 		return nil, NotYet
 	case adverse && s.Status == statuslog.StatusOther && fromConnector(s.Entry): // it stood for a bad row, which this one corrects
-	case logged, !news && (r.status == s.Status || s.Final && r.status.Final()):
+	case logged, !news && (r.status == s.Status || (s.Final && r.status.Final())):
 		return nil, r.flaw
 	case e.Corrects != nil, r.status.Final():
 	case s.Final:

@@ -163,7 +163,7 @@ func (c *Connector) Run(ctx context.Context) error {
 			hasInterval = dropped == nil
 		}
 		rest := c.within(c.cfg.Poll, 10)
-		if c.compared == nil || !c.compared.Follows || c.unsettled && !first { // the next pass will be as long, and must not keep the source busy
+		if c.compared == nil || !c.compared.Follows || (c.unsettled && !first) { // the next pass will be as long, and must not keep the source busy
 			rest = max(rest, min(time.Since(start), c.within(c.cfg.Compare, 4)))
 		}
 		if delay.Sleep(ctx, rest) != nil {

@@ -69,7 +69,7 @@ func (r *row) partial(last *row) bool {
 		return true
 	}
 	r.spelling = 0
-	return r.status != statuslog.StatusValid || last.status == statuslog.StatusValid && !last.flaw.hidesStatus()
+	return r.status != statuslog.StatusValid || (last.status == statuslog.StatusValid && !last.flaw.hidesStatus())
 }
 
 // after returns r with the bookkeeping that it inherits from last, the connector's previous row about the licence, and reports whether r
@@ -101,14 +101,14 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 	default:
 		r.before, r.batch = max(last.before, last.at), last.batch
 		// The same time may return if a word gets mapped, or if r is from a comparison that began before the licence became valid.
-		if last.flaw.hidesStatus() || last.status == statuslog.StatusValid && unknownTime < r.at && r.at < last.at {
+		if last.flaw.hidesStatus() || (last.status == statuslog.StatusValid && unknownTime < r.at && r.at < last.at) {
 			r.before = max(last.before, last.at-1)
 		}
 		r.afterAdverse = settled != nil && settled.status != statuslog.StatusValid && settled.status != statuslog.StatusOther
 		return r, true
 	}
-	if last.missing || r.flaw != last.flaw || r.key.kind() == 0 && r.spelling > last.spelling ||
-		r.status == statuslog.StatusValid && r.expires != last.expires { // the mass-change limit must see it
+	if last.missing || r.flaw != last.flaw || (r.key.kind() == 0 && r.spelling > last.spelling) ||
+		(r.status == statuslog.StatusValid && r.expires != last.expires) { // the mass-change limit must see it
 		return r, true
 	}
 	r.since = last.since
@@ -119,7 +119,7 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 
 // obsolete reports whether a missing row concerns no licence that could still pass.
 func (r *row) obsolete(now trust.Time) bool {
-	return r.missing && (r.key.kind() == 0 || !r.expires.IsZero() && r.expires < now)
+	return r.missing && (r.key.kind() == 0 || (!r.expires.IsZero() && r.expires < now))
 }
 
 // state ignores the clock, because an event may take effect a few seconds from now.
@@ -227,7 +227,7 @@ func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 	case !fromConnector(e), aboutRow(e):
 	case e.Status != statuslog.StatusOther && at < e.Effective:
 		return Older
-	case e.Number > r.batch && (r.undated || at <= e.Recorded || !r.effective.IsZero() && r.effective < e.Effective):
+	case e.Number > r.batch && (r.undated || at <= e.Recorded || (!r.effective.IsZero() && r.effective < e.Effective)):
 		// This state directory has not seen the row behind e: it is new, or from a backup. The source may have backdated e, so only the
 		// time at which the log recorded it shows that a row is later.
 		return Older

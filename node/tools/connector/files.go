@@ -231,7 +231,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		if h.hasVoidLink(binds) {
 			return nil, InDoubt
 		}
-		if s.Licence == nil || (*s.Licence != licence || s.VoidLink != nil) && !binds(*s.Licence) {
+		if s.Licence == nil || ((*s.Licence != licence || s.VoidLink != nil) && !binds(*s.Licence)) {
 			e.Licence = &licence
 		}
 	}
@@ -252,7 +252,7 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		if ended(r.expires, now) {
 			e.Effective = min(e.Effective, r.expires-1)
 		}
-	case e.Licence == nil && (s.Expires == e.Expires && void == nil || ended(s.Expires, now) && ended(e.Expires, now)),
+	case e.Licence == nil && ((s.Expires == e.Expires && void == nil) || (ended(s.Expires, now) && ended(e.Expires, now))),
 		statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory:
 		if s.At(now).Status == statuslog.StatusInDoubt || s.VoidLink != nil {
 			problem = cmp.Or(problem, InDoubt)

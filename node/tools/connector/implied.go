@@ -20,7 +20,7 @@ import (
 func (p *parser) imply(in *source.Row, r row, f func(row) error) error {
 	number := in.Fields[source.LocalNumber]
 	numbered := number != "" && !fields.Empty(number)
-	if r.version == 0 || r.version == 1 && !numbered || r.key.kind() != statuslog.KindCredential {
+	if r.version == 0 || (r.version == 1 && !numbered) || r.key.kind() != statuslog.KindCredential {
 		return f(r)
 	}
 	replaces := r.flaw != Future && statement.Replaces(r.status, r.effective, trust.TimeOf(p.now.Add(clockSlack)))
@@ -76,13 +76,13 @@ func prevailing(group []row) []row {
 	var superseded, ended bool
 	var highest int
 	for _, r := range group {
-		superseded, ended = superseded || r.lower, ended || !r.lower && r.status.Final()
+		superseded, ended = superseded || r.lower, ended || (!r.lower && r.status.Final())
 		if r.local {
 			highest = max(highest, rank(r))
 		}
 	}
 	return slices.DeleteFunc(group, func(r row) bool {
-		return r.local && rank(r) < highest || r.lower && ended || superseded && !ended && !r.lower && r.links == ""
+		return (r.local && rank(r) < highest) || (r.lower && ended) || (superseded && !ended && !r.lower && r.links == "")
 	})
 }
 
@@ -281,7 +281,7 @@ func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trus
 	e.Expires = max(end, e.Effective+1)
 	room := statuslog.MaxHistory - statuslog.HistoryLength(h.entries)
 	switch {
-	case void == nil && (!due(r.expires, now) && !due(s.Expires, now) && !renewed || e.Expires == s.Expires), ended(r.expires, now) && ended(s.Expires, now):
+	case void == nil && ((!due(r.expires, now) && !due(s.Expires, now) && !renewed) || e.Expires == s.Expires), ended(r.expires, now) && ended(s.Expires, now):
 		return nil
 	case r.stated && (!ended(r.expires, now) || slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool { return !l.Void && l.Expires == end })):
 		return nil // a list of changes may be sent again after a renewal

@@ -54,7 +54,7 @@ func (o *office) wantNamed(pairs ...string) {
 func (o *office) folded(kind statuslog.Kind, subject trust.Subject) statuslog.State {
 	var entries []statuslog.Entry
 	for _, b := range must(o.node.OwnBatches(o.Context(), o.Token, "")).Batches {
-		entries = append(entries, slices.DeleteFunc(must(b.Entries()), func(e statuslog.Entry) bool { return e.Kind != kind || !subject.IsZero() && e.Subject != subject })...)
+		entries = append(entries, slices.DeleteFunc(must(b.Entries()), func(e statuslog.Entry) bool { return e.Kind != kind || (!subject.IsZero() && e.Subject != subject) })...)
 	}
 	return statuslog.Fold(entries, trust.TimeOf(time.Now())+1)
 }
@@ -169,7 +169,7 @@ func ends(o *office) {
 	}
 	want := func(n int, want string) {
 		o.Helper()
-		if got := o.folded(statuslog.KindCredential, o.subject(o.id(n))).Expires; got.IsZero() != (want == "") || want != "" && got.String() != want {
+		if got := o.folded(statuslog.KindCredential, o.subject(o.id(n))).Expires; got.IsZero() != (want == "") || (want != "" && got.String() != want) {
 			o.Errorf("the end of licence %d = %s, want %q", n, got, want)
 		}
 	}

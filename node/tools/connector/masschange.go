@@ -56,7 +56,7 @@ type ChangeBudget struct {
 
 // clearsAdverse reports whether the adverse statuses of a pass may go ahead.
 func (a *ChangeBudget) clearsAdverse(pass uint64) bool {
-	return pass <= a.Cleared || a.Held < pass && pass <= a.Adverse
+	return pass <= a.Cleared || (a.Held < pass && pass <= a.Adverse)
 }
 
 // maxLimit is the largest number of changes of one kind in a day that need no confirmation by default.
@@ -79,7 +79,7 @@ func (a *ChangeBudget) exceeds(change, limits Counts, now time.Time) (above bool
 	for i, n := range change.all() {
 		limit := float64(*limits.all()[i])
 		a.Used[i] = max(0, a.Used[i]-days*limit)
-		above = above || *n > 0 && a.Used[i]+float64(*n) > limit
+		above = above || (*n > 0 && a.Used[i]+float64(*n) > limit)
 	}
 	return above
 }

@@ -40,7 +40,7 @@ func ask[T any](ctx context.Context, c *Connector, send func() (T, error)) (T, e
 	for start, first := time.Now(), true; ; first = false {
 		out, err := send()
 		p, refused := errors.AsType[*client.ProblemError](err)
-		if !refused || p.Status != http.StatusTooManyRequests && p.Status != http.StatusServiceUnavailable || time.Since(start) > retryTimeout {
+		if !refused || (p.Status != http.StatusTooManyRequests && p.Status != http.StatusServiceUnavailable) || time.Since(start) > retryTimeout {
 			return out, err
 		}
 		if first {

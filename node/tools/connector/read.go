@@ -53,7 +53,7 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 			out.count++
 			return p.each(in, file, func(r row) error {
 				switch {
-				case table && (r.links != "" || r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != ""):
+				case table && (r.links != "" || (r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != "")):
 					return errOnlyChanges
 				case !table && in.Fields[source.SourceCode] == "" && !r.local:
 					r.word = ""

@@ -169,7 +169,7 @@ func (p *parser) name(in *source.Row, r *row) error {
 		r.bySubject = true
 	}
 	r.key = keyOf(kind, subject)
-	if subject.IsZero() || kind.OfFile() && !r.bySubject {
+	if subject.IsZero() || (kind.OfFile() && !r.bySubject) {
 		r.namesNothing(in)
 	}
 	return nil
@@ -220,7 +220,7 @@ func (p *parser) identify(r *row) trust.Subject {
 		return trust.Subject{}
 	case err != nil && identifier.Check(identifier.Verbatim+bare) != nil:
 		return trust.Subject{}
-	case !marked && (err != nil || foreign && licence.Strict()): // a real licence may carry it
+	case !marked && (err != nil || (foreign && licence.Strict())): // a real licence may carry it
 		r.flaw = OddIdentifier
 	}
 	if err != nil && statement.HidesLower(r.name) {

@@ -68,7 +68,7 @@ func (t *pendingCounts) add(r *row, does effect, problem Problem, a *ChangeBudge
 		if does.lifts {
 			t.Lifted, t.undated = t.Lifted+1, t.undated || r.undated
 		}
-		t.backwards = t.backwards || problem == Final && r.afterAdverse
+		t.backwards = t.backwards || (problem == Final && r.afterAdverse)
 	}
 	if t.Counts != before.Counts || problem == Final {
 		t.latest = max(t.latest, r.since)
@@ -114,7 +114,7 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 	if s.Rows == 0 { // the first load has years of changes, but few tables have mostly adverse rows or only bad ones
 		held = held || t.Adverse-t.implied > max(rows/2, limits.Adverse) || t.Lifted > limits.Lifted || t.Flawed > min(limits.Flawed, max(rows-1, 0))
 	} else {
-		held = held || s.exceeds(t.Counts, limits, now) || t.undated && (t.backwards || t.Missing > 0)
+		held = held || s.exceeds(t.Counts, limits, now) || (t.undated && (t.backwards || t.Missing > 0))
 		switch adverse, later := (Counts{Adverse: t.Adverse}), (Counts{Adverse: t.later}); {
 		case !held:
 			s.use(t.Counts)
@@ -236,7 +236,7 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 	for r := range v.rows(tablePending) {
 		h := v.history(r)
 		e, problem := decide(r, h, now)
-		switch cleared := r.since <= s.Cleared || s.clearsAdverse(r.since) && v.effect(r, e, now).adverse; {
+		switch cleared := r.since <= s.Cleared || (s.clearsAdverse(r.since) && v.effect(r, e, now).adverse); {
 		case v.err != nil:
 		case !cleared:
 			kept = true

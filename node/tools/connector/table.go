@@ -41,10 +41,10 @@ func differences(ctx context.Context, v *view, table *sorter, found func(*row) e
 	settled, _ := nextSettled()
 	// known returns the connector's next row unless its key is above k, which may be nil.
 	known := func(k *key) (r *row) {
-		if r = pending; r == nil || settled != nil && settled.key.less(r.key) {
+		if r = pending; r == nil || (settled != nil && settled.key.less(r.key)) {
 			r = settled
 		}
-		if r == nil || k != nil && k.less(r.key) {
+		if r == nil || (k != nil && k.less(r.key)) {
 			return nil
 		}
 		if pending != nil && pending.key == r.key {
@@ -105,7 +105,7 @@ func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool)
 		}
 		pending, settled := v.row(tablePending, r.key), v.row(tableSettled, r.key)
 		last := cmp.Or(pending, settled)
-		if !comparison && (!r.partial(last) || c.failed && r.status == statuslog.StatusValid) { // only a source that is whole may lift
+		if !comparison && (!r.partial(last) || (c.failed && r.status == statuslog.StatusValid)) { // only a source that is whole may lift
 			continue
 		}
 		if c.store.drops(&r, pending, settled) {

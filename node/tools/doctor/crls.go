@@ -24,7 +24,7 @@ func (r *Report) crls(all api.CRLs) {
 		}
 		overdue := p.Health == api.CRLStale || p.Health == api.CRLPastGrace || p.Health == api.CRLNotLoaded
 		for _, a := range p.Addresses {
-			if a.Error == "" && (!overdue || a.Delta && !a.Complete) || p.Health == api.CRLUnneeded {
+			if (a.Error == "" && (!overdue || (a.Delta && !a.Complete))) || p.Health == api.CRLUnneeded {
 				continue
 			}
 			n++

@@ -110,7 +110,7 @@ func (s *Server) decrypt(f *keyclient.File, by string) (*key, error) {
 		return nil, errForeign
 	}
 	text, err := cipher.Decrypt(f.Encrypted, f.Context())
-	if err != nil || strictjson.Unmarshal(text, &k.content) != nil || k.Origin.Index != 0 && s.device == nil {
+	if err != nil || strictjson.Unmarshal(text, &k.content) != nil || (k.Origin.Index != 0 && s.device == nil) {
 		return nil, errForeign
 	}
 	if k.Origin.Index != 0 {

@@ -94,7 +94,7 @@ func (r *record) holders() (all []query.Holder, _ error) {
 	if len(numbers) == 1 {
 		names = []string{r.HolderNames} // a company's name may have a comma
 	}
-	if len(names) != len(numbers) || len(types) != len(numbers) && len(types) != 1 {
+	if len(names) != len(numbers) || (len(types) != len(numbers) && len(types) != 1) {
 		return nil, unusable("holder_name, holder_identity_type, holder_identity_num")
 	}
 	for i := range numbers {

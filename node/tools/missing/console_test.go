@@ -57,7 +57,7 @@ func oneLanguage(source string) (texts []string) {
 		if len(args) == 1 && strings.HasPrefix(args[0], "...") {
 			continue
 		}
-		if len(args) != 2 || args[0] == args[1] || sentence.MatchString(args[0]) && !han.MatchString(args[0]) {
+		if len(args) != 2 || args[0] == args[1] || (sentence.MatchString(args[0]) && !han.MatchString(args[0])) {
 			texts = append(texts, strings.Join(args, ", "))
 		}
 	}

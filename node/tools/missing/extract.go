@@ -74,7 +74,7 @@ func (x *extractor) visit(n ast.Node) bool {
 		return false
 	case *ast.KeyValueExpr:
 		key, ok := n.Key.(*ast.Ident)
-		return !ok || key.Name != "Use" && key.Name != "Help"
+		return !ok || (key.Name != "Use" && key.Name != "Help")
 	case *ast.CompositeLit:
 		return !slices.ContainsFunc(n.Elts, isChinese)
 	case *ast.AssignStmt:

@@ -108,7 +108,7 @@ func (r *reader) line(p *chunk) error {
 				return ErrEndless
 			}
 			continue
-		case err != io.EOF || len(p.data) == start && !tooLong:
+		case err != io.EOF || (len(p.data) == start && !tooLong):
 			p.data = p.data[:start]
 			return err
 		}

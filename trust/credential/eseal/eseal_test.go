@@ -95,7 +95,7 @@ func TestParseSealRejects(t *testing.T) {
 	} {
 		_, err := eseal.ParseSeal(c.der)
 		var wrong *eseal.MalformedError
-		if c.large && !errors.Is(err, eseal.ErrTooLarge) || !c.large && !errors.As(err, &wrong) {
+		if (c.large && !errors.Is(err, eseal.ErrTooLarge)) || (!c.large && !errors.As(err, &wrong)) {
 			t.Errorf("ParseSeal(%s) = %v, want it rejected (too large: %v)", c.name, err, c.large)
 		}
 	}
@@ -146,7 +146,7 @@ func TestParseValueRejects(t *testing.T) {
 			"a constructed octet string": append([]byte{0x24, 0x80}, content...),
 		} {
 			ber := form == ofdtest.Message && (name == "an indefinite length" || name == "a length not the shortest")
-			if v, err := eseal.ParseValue(der); (err == nil) != ber || ber && !slices.Contains(v.Defects(), eseal.NotDER) {
+			if v, err := eseal.ParseValue(der); (err == nil) != ber || (ber && !slices.Contains(v.Defects(), eseal.NotDER)) {
 				t.Errorf("ParseValue(a %s value with %s) = %v, want it accepted with a defect: %v", form, name, err, ber)
 			}
 		}
@@ -192,7 +192,7 @@ func TestSignatureValues(t *testing.T) {
 		defect eseal.Defect
 	}{{der, ""}, {raw, eseal.RawSignature}, {integers(0, 0), eseal.SignatureIntegers}} {
 		v, err := eseal.ParseValue(c.value)
-		if err != nil || !good(c.value) || (c.defect == "") != (len(v.Defects()) == 0) || c.defect != "" && !slices.Contains(v.Defects(), c.defect) {
+		if err != nil || !good(c.value) || (c.defect == "") != (len(v.Defects()) == 0) || (c.defect != "" && !slices.Contains(v.Defects(), c.defect)) {
 			t.Errorf("a value of %d bytes verifies: %v (%v), want it to, with defect %q", len(c.value), good(c.value), err, c.defect)
 		}
 	}

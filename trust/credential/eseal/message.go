@@ -196,7 +196,7 @@ func (m *Message) IsSigner(c *certs.Certificate) bool {
 	}
 	serial := c.SerialDER[2:]
 	own := m.Serial
-	for len(own) > 1 && (own[0] == 0 && own[1] < 0x80 || own[0] == 0xff && own[1] >= 0x80) {
+	for len(own) > 1 && ((own[0] == 0 && own[1] < 0x80) || (own[0] == 0xff && own[1] >= 0x80)) {
 		own = own[1:]
 	}
 	return bytes.Equal(own, serial) && (bytes.Equal(m.Issuer, c.RawIssuer) || certs.SameName(m.Issuer, c.RawIssuer))
@@ -204,7 +204,7 @@ func (m *Message) IsSigner(c *certs.Certificate) bool {
 
 // NamesExactly reports whether the issuer name and serial number in the message, if any, match those of c byte for byte.
 func (m *Message) NamesExactly(c *certs.Certificate) bool {
-	return m.Issuer == nil || bytes.Equal(m.Issuer, c.RawIssuer) && bytes.Equal(m.Serial, c.SerialDER[2:])
+	return m.Issuer == nil || (bytes.Equal(m.Issuer, c.RawIssuer) && bytes.Equal(m.Serial, c.SerialDER[2:]))
 }
 
 // checkContent implements Value.CheckContent. The message must be detached, contain c, or contain the digest of c. If it has attributes,

@@ -131,7 +131,7 @@ func (r *reader) enter(t asn1.Tag, what string) reader {
 		return inner
 	}
 	e, ok := readBER(r.rest)
-	if !ok || !r.peek(t) || e.loose && !r.ber {
+	if !ok || !r.peek(t) || (e.loose && !r.ber) {
 		r.malformed("%s, want an element with tag %#02x", what, uint8(t))
 		return inner
 	}

@@ -59,7 +59,7 @@ func parse(text string, zone *time.Location, f Field) (trust.Time, bool) {
 			return 0, false
 		}
 	}
-	if t = t.In(zone); f == Until && isMidnight(t) || f == CopyUntil && parts[3] == "" {
+	if t = t.In(zone); (f == Until && isMidnight(t)) || (f == CopyUntil && parts[3] == "") {
 		t = t.AddDate(0, 0, 1).Add(-time.Second)
 	}
 	return trust.TimeOf(t), true

@@ -51,7 +51,7 @@ func MediaType(text string) string {
 	switch {
 	case len(text) > 3 && text[3] == ':': // a code's prefix
 		return TextType
-	case strings.ContainsFunc(text, func(r rune) bool { return r == utf8.RuneError || r < ' ' && r != '\t' && r != '\r' && r != '\n' }):
+	case strings.ContainsFunc(text, func(r rune) bool { return r == utf8.RuneError || (r < ' ' && r != '\t' && r != '\r' && r != '\n') }):
 		return UnknownType
 	}
 	return TextType

@@ -56,7 +56,7 @@ func withoutFraming(text string) string {
 // isUpperASCII reports whether text is ASCII without lower-case letters. This is the common case, which needs no mapping.
 func isUpperASCII(text string) bool {
 	for i := range len(text) {
-		if c := text[i]; c >= 'a' && c <= 'z' || c >= 0x80 {
+		if c := text[i]; (c >= 'a' && c <= 'z') || c >= 0x80 {
 			return false
 		}
 	}

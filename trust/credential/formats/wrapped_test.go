@@ -252,7 +252,7 @@ func TestReadRejects(t *testing.T) {
 		{"an OFD file that is an archive of one, too", archive(t, "OFD.xml", "x", "a.ofd", file), nil, ""},
 	} {
 		got, err := readDeclared(c.text, nil)
-		if got != nil || err == nil || errors.Is(err, credential.ErrUnsigned) || c.want != nil && !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.says) {
+		if got != nil || err == nil || errors.Is(err, credential.ErrUnsigned) || (c.want != nil && !errors.Is(err, c.want)) || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: Read = %v, %v, want %v %q", c.name, got, err, c.want, c.says)
 		}
 	}
@@ -313,7 +313,7 @@ func TestTwoFormatsAtOnce(t *testing.T) {
 		for _, as := range []string{"ofd", AsZip, AsMail, AsJSON, AsPDF, AsHTML} {
 			whole, part := strings.Contains(test.whole, as), strings.Contains(test.part, as)
 			c, err := ReadAs(test.text, strings.ToUpper(as), nil)
-			if (err == nil) != (whole || part) || err == nil && (c.PartOf != "") != part {
+			if (err == nil) != (whole || part) || (err == nil && (c.PartOf != "") != part) {
 				t.Errorf("ReadAs(%s, %s): error %v, want it read whole: %v, as a part: %v", name, as, err, whole, part)
 			}
 		}

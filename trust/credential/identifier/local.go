@@ -36,7 +36,7 @@ func ParseName(text string) (Name, error) {
 	const alphabet = characters.Digits + characters.Upper
 	p := strings.Split(rest, ":")
 	if len(p) != 3 || len(p[0]) != typeLength || !characters.Only(p[0], alphabet, typeLength) ||
-		p[1] != "" && !characters.Only(p[1], alphabet, maxIssuer) || !characters.Only(p[2], alphabet+"-_/", maxSerial) {
+		(p[1] != "" && !characters.Only(p[1], alphabet, maxIssuer)) || !characters.Only(p[2], alphabet+"-_/", maxSerial) {
 		return Name{}, errLocal
 	}
 	return Name{p[0], p[1], text}, nil

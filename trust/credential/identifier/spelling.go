@@ -35,7 +35,7 @@ func Check(text string) error {
 		return nil
 	}
 	name, err := ParseName(Canonical(text))
-	if err == errLocal || err == nil && name.Issuer == "" {
+	if err == errLocal || (err == nil && name.Issuer == "") {
 		return errLocal
 	}
 	if refused, ok := err.(*RefusedError); ok {

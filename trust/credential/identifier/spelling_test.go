@@ -28,7 +28,7 @@ func TestOtherTextsAreNoIdentifier(t *testing.T) {
 		"", "JY23101010000002", "4.403E+17", mistyped, Root + "." + mistyped,
 		Verbatim, Verbatim + "Q R", Verbatim + "许可", Verbatim + strings.Repeat("Q", maxLicence+1),
 	} {
-		if err := Check(text); err == nil || !strings.Contains(err.Error(), "want") || text != "" && strings.Contains(err.Error(), text) {
+		if err := Check(text); err == nil || !strings.Contains(err.Error(), "want") || (text != "" && strings.Contains(err.Error(), text)) {
 			t.Errorf("Check(%q) = %v, want a refusal that names the form and omits the text", text, err)
 		}
 	}

@@ -156,7 +156,7 @@ func TestConformanceOFDFiles(t *testing.T) {
 			for i := range f.Signatures {
 				compare(t, &r.Signatures[i], &f.Signatures[i])
 			}
-			if f.Verdict == "unsigned" && r.Outcome() == sealcheck.Passed || f.Verdict == "tampered" && r.Outcome() == sealcheck.Passed {
+			if (f.Verdict == "unsigned" && r.Outcome() == sealcheck.Passed) || (f.Verdict == "tampered" && r.Outcome() == sealcheck.Passed) {
 				t.Errorf("Outcome() = %v for a file that is %s", r.Outcome(), f.Verdict)
 			}
 		})

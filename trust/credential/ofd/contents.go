@@ -90,18 +90,18 @@ func (p *Package) readAll() (*contents, error) {
 // signature, such as signFilePaths.dat. The entry file may be unsigned, so an attacker can make any file the document root. Roots
 // therefore always count as displayed, and covered files determine the rest. If there is a choice of roots, the entry file counts too.
 func (r *contents) unshown(file string) bool {
-	if r.roots[file] || file == entryFile && r.entryChooses {
+	if r.roots[file] || (file == entryFile && r.entryChooses) {
 		return false
 	}
 	ext := strings.ToLower(path.Ext(file))
-	return r.structural[file] || (ext == ".dat" || ext == ".esl") && r.signatureDirs[path.Dir(file)]
+	return r.structural[file] || ((ext == ".dat" || ext == ".esl") && r.signatureDirs[path.Dir(file)])
 }
 
 // Content returns the paths of the entry file and of the files that s covers, in package order and without the files of any signature.
 // s must come from p.Verify.
 func (p *Package) Content(s *Signature) (paths []string) {
 	for _, e := range p.entries {
-		if e.path == entryFile || !p.contents.structural[e.path] && slices.Contains(s.Covered, e.path) {
+		if e.path == entryFile || (!p.contents.structural[e.path] && slices.Contains(s.Covered, e.path)) {
 			paths = append(paths, e.path)
 		}
 	}

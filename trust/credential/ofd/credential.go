@@ -113,7 +113,7 @@ func (r *contents) coversAll(p *Package, s *verification) bool {
 
 // coversClaims reports whether s covers the licence's metadata, or the file has none.
 func (r *contents) coversClaims(s *verification) bool {
-	return !r.metadata.ofLicence() || s.hashed() && s.xml.references.covered[r.metadata.File]
+	return !r.metadata.ofLicence() || (s.hashed() && s.xml.references.covered[r.metadata.File])
 }
 
 // file returns the ranges of a package whose issuer's signature is own. A range is a Signature.xml: every change to it breaks the

@@ -39,7 +39,7 @@ func parseOriginal(value string) *credential.Original {
 	}
 	issued, stamped, hasStamp := strings.Cut(fields[0], "/")
 	o := &credential.Original{Issued: parseSeconds(issued), Stamped: parseSeconds(stamped)}
-	if o.Issued == 0 || hasStamp && o.Stamped == 0 || len(fields) != 3 && len(fields) != 6 {
+	if o.Issued == 0 || (hasStamp && o.Stamped == 0) || (len(fields) != 3 && len(fields) != 6) {
 		return nil
 	}
 	if o.Issuance, o.Signer = parsePair(fields[1], fields[2]); o.Signer == nil {

@@ -46,7 +46,7 @@ func (x sealed) under(c *credential.Credential, issuer int) *credential.Credenti
 // WithLater implements credential.Sealed.
 func (x *sealed) WithLater(c *credential.Credential, i int) *credential.Credential {
 	r := x.p.contents
-	if s := r.signatures[x.later[i]]; s.Unusable() != nil || !s.whole && r.signatures[x.issuer()].whole {
+	if s := r.signatures[x.later[i]]; s.Unusable() != nil || (!s.whole && r.signatures[x.issuer()].whole) {
 		return nil
 	}
 	return x.under(c, x.later[i])

@@ -45,7 +45,7 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 	declared := compressed == h.compressed && uncompressed == h.uncompressed
 	// Streaming writers do not know the sizes yet and write zero or the zip64 marker.
 	fits := func(declared, size uint32) bool {
-		return declared == size || declared == 0 || declared == zip64Sentinel && h.hasDescriptor
+		return declared == size || declared == 0 || (declared == zip64Sentinel && h.hasDescriptor)
 	}
 	if !sound || !fits(compressed, h.compressed) || !fits(uncompressed, h.uncompressed) {
 		return malformed("the entry %.64q has other sizes in its local header", h.name)

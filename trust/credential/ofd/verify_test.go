@@ -113,7 +113,7 @@ func TestFormsPass(t *testing.T) {
 			if r.Outcome() != sealcheck.Passed || s.Form != c.form || !r.MetadataCovered || len(s.Uncovered) > 0 {
 				t.Errorf("Verify = %v, form %s, metadata covered %v, uncovered %v; want passed, %s; checks %v", r.Outcome(), s.Form, r.MetadataCovered, s.Uncovered, c.form, s.Checks)
 			}
-			if c.defect != "" && !slices.Contains(s.Defects, c.defect) || c.defect == "" && len(s.Defects) > 0 {
+			if (c.defect != "" && !slices.Contains(s.Defects, c.defect)) || (c.defect == "" && len(s.Defects) > 0) {
 				t.Errorf("defects %v, want %q", s.Defects, c.defect)
 			}
 		})
@@ -219,7 +219,7 @@ func TestFlow(t *testing.T) {
 			r := verify(t, files.Zip(t), tr)
 			s := &r.Signatures[0]
 			got, checked := s.Step(c.step)
-			if !checked || got != c.want || c.code != "" && !s.Has(c.code) {
+			if !checked || got != c.want || (c.code != "" && !s.Has(c.code)) {
 				t.Errorf("step %s = %v (checked %v), want %v with %q; checks %v", c.step, got, checked, c.want, c.code, s.Checks)
 			}
 			if c.want != sealcheck.Passed && r.Outcome() == sealcheck.Passed {

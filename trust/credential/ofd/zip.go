@@ -254,7 +254,7 @@ func (h *header) decompress(file []byte) (data []byte, err error) {
 		var more [1]byte
 		n, err := r.Read(more[:])
 		h.tail = source.Len() > 0
-		if n != 0 || err != io.EOF || h.tail && !h.harmlessTail(file, source.Len()) {
+		if n != 0 || err != io.EOF || (h.tail && !h.harmlessTail(file, source.Len())) {
 			return nil, malformed("the entry %.64q does not have its declared size", h.name)
 		}
 	}

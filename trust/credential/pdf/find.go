@@ -113,7 +113,7 @@ func (w *walk) field(f field) {
 		return
 	}
 	d := as[objects.Dict](w, f.value)
-	if d.Get("ByteRange") == nil && d.Get("Contents") == nil || as[objects.Name](w, d.Get("Type")) == "DocTimeStamp" {
+	if (d.Get("ByteRange") == nil && d.Get("Contents") == nil) || as[objects.Name](w, d.Get("Type")) == "DocTimeStamp" {
 		return // a field that waits for its signature, or a third party's time stamp
 	}
 	if d.HasRepeatedKey() {
@@ -128,7 +128,7 @@ func (w *walk) field(f field) {
 	s, ok := spanOf(numbers)
 	value := as[objects.String](w, d.Get("Contents"))
 	switch {
-	case !ok || !value.Hex || s.from != value.Start || s.to != value.End || s.end != w.size && !w.f.EndsRevision(s.end):
+	case !ok || !value.Hex || s.from != value.Start || s.to != value.End || (s.end != w.size && !w.f.EndsRevision(s.end)):
 		w.unframed++
 	case w.has(s):
 	case len(w.framed) == maxRanges:

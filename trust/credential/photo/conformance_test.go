@@ -48,7 +48,7 @@ func TestConformanceImages(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, f := range files { // also read images without an expected result
-		if ext := filepath.Ext(f.Name()); named[f.Name()] || ext != ".png" && ext != ".jpg" && ext != ".jpeg" {
+		if ext := filepath.Ext(f.Name()); named[f.Name()] || (ext != ".png" && ext != ".jpg" && ext != ".jpeg") {
 			continue
 		}
 		data, err := os.ReadFile(filepath.Join(root, f.Name()))

@@ -41,7 +41,7 @@ func TestCostlyImages(t *testing.T) {
 		}
 		b := budget.New(have, nil)
 		_, err := Read(c.data, nil, b)
-		if spent := have - b.Left(); !errors.Is(err, c.want) || c.most != 0 && spent > c.most {
+		if spent := have - b.Left(); !errors.Is(err, c.want) || (c.most != 0 && spent > c.most) {
 			t.Errorf("%s (%d bytes): Read = %v after %d ns of work, want %v after at most %d", c.name, len(c.data), err, spent, c.want, c.most)
 		}
 	}

@@ -125,7 +125,7 @@ func (p *jpegDecoder) readQuantization(s []byte) error {
 }
 
 func (p *jpegDecoder) readFrame(s []byte) error {
-	if len(s) < 6 || s[0] != 8 || len(s) != 6+3*int(s[5]) || s[5] != 1 && s[5] != 3 || p.components != nil {
+	if len(s) < 6 || s[0] != 8 || len(s) != 6+3*int(s[5]) || (s[5] != 1 && s[5] != 3) || p.components != nil {
 		return damaged("unsupported frame format")
 	}
 	p.height, p.width = int(binary.BigEndian.Uint16(s[1:])), int(binary.BigEndian.Uint16(s[3:]))

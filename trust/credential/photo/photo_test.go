@@ -241,7 +241,7 @@ func TestReadRejects(t *testing.T) {
 	} {
 		got, err := Read(c.data, nil, nil)
 		refusal, _ := trust.AsRefusal(err)
-		if got != "" || c.want != nil && !errors.Is(err, c.want) || c.code != "" && (refusal == nil || refusal.Code != c.code) {
+		if got != "" || (c.want != nil && !errors.Is(err, c.want)) || (c.code != "" && (refusal == nil || refusal.Code != c.code)) {
 			t.Errorf("%s: Read = %q, %v, want %v %s", c.name, got, err, c.want, c.code)
 		}
 	}
@@ -256,7 +256,7 @@ func corners(across, down int) image.Image {
 	for y := range down * 24 {
 		for x := range across * 24 {
 			ring := max(abs(x%24-12), abs(y%24-12))
-			if ring <= 3 || ring >= 6 && ring <= 8 {
+			if ring <= 3 || (ring >= 6 && ring <= 8) {
 				g.SetGray(x, y, color.Gray{})
 			}
 		}

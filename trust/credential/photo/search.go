@@ -117,7 +117,7 @@ func (s *search) free(v view, corners []corner) []corner {
 func (s *search) try(v view, frames []frame) {
 	failures := 0
 	for _, f := range frames {
-		if failures == maxFailures || s.decided() || len(s.texts) > 0 && f.flaw > credible || !s.afford(3*len(s.taken), compareCost) {
+		if failures == maxFailures || s.decided() || (len(s.texts) > 0 && f.flaw > credible) || !s.afford(3*len(s.taken), compareCost) {
 			return
 		}
 		placed := f.scaled(v.shrunk)
@@ -157,7 +157,7 @@ func (s *search) decided() bool { return len(s.texts) > 1 }
 
 // needsDetail reports whether an image at half size may have a code that only the full size shows. sharp is as for halfSize.
 func (s *search) needsDetail(sharp bool) bool {
-	if len(s.texts) == 0 && sharp || len(s.taken) == 0 && s.sawCorner {
+	if (len(s.texts) == 0 && sharp) || (len(s.taken) == 0 && s.sawCorner) {
 		return true
 	}
 	const fine = 6 // the file's pixels along a module; larger modules have enough at half size

@@ -98,7 +98,7 @@ func TestInflateLimit(t *testing.T) {
 		data := bytes.Repeat([]byte{7}, test.size)
 		for name, packed := range map[string][]byte{"stored": appendStored(nil, data), "deflated": deflated(t, data)} {
 			got, err := (&scratch{compressed: packed}).inflate()
-			if (err == nil) != test.ok || test.ok && !bytes.Equal(got, data) {
+			if (err == nil) != test.ok || (test.ok && !bytes.Equal(got, data)) {
 				t.Errorf("inflating %d bytes, %s = %d bytes, %v, want ok = %v", test.size, name, len(got), err, test.ok)
 			}
 			if !test.ok {
@@ -161,7 +161,7 @@ func TestScratchReuse(t *testing.T) {
 	for i, packed := range [][]byte{nil, good[:1], good, good[:len(good)-3], good, {0x78, 0x9C, 0xFF}, good, appendStored(nil, data)} {
 		r.compressed = append(r.compressed[:0], packed...)
 		got, err := r.inflate()
-		if wantOK := len(packed) == len(good) || len(packed) > len(data); (err == nil) != wantOK || wantOK && !bytes.Equal(got, data) {
+		if wantOK := len(packed) == len(good) || len(packed) > len(data); (err == nil) != wantOK || (wantOK && !bytes.Equal(got, data)) {
 			t.Errorf("inflating stream %d = %d bytes, %v, want ok = %v", i, len(got), err, wantOK)
 		}
 	}

@@ -42,7 +42,7 @@ func (s *Signature) Credential(format string) *credential.Credential {
 		Message:   s.Message,
 		Signature: s.Value,
 		Issued:    s.SigningTime,
-		Unchecked: err != nil || s.Has(CodeCheckMethod) || maker != nil && !s.Seal.MakerAccepted(maker.Certificate),
+		Unchecked: err != nil || s.Has(CodeCheckMethod) || (maker != nil && !s.Seal.MakerAccepted(maker.Certificate)),
 	}
 }
 

@@ -143,7 +143,7 @@ func fold(text []byte) []byte {
 	folded := make([]byte, 0, len(text))
 	blank := false
 	for _, c := range text {
-		if c == ' ' || '\t' <= c && c <= '\r' {
+		if c == ' ' || ('\t' <= c && c <= '\r') {
 			blank = len(folded) > 0
 			continue
 		}

@@ -21,7 +21,7 @@ func TestConformanceCRLs(t *testing.T) {
 	var cas []*certs.Certificate
 	read := 0
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if ext := filepath.Ext(path); err != nil || d.IsDir() || ext != ".pem" && ext != ".crt" && ext != ".cer" {
+		if ext := filepath.Ext(path); err != nil || d.IsDir() || (ext != ".pem" && ext != ".crt" && ext != ".cer") {
 			return err
 		}
 		data, err := os.ReadFile(path)

@@ -200,7 +200,7 @@ func (c *CRL) mergeRepeated(seed maphash.Seed, sums []uint64) error {
 // merge combines two entries for one certificate, keeping the earlier dates and the more severe reason.
 func (e *RevokedEntry) merge(other *RevokedEntry) {
 	e.Revoked = min(e.Revoked, other.Revoked)
-	if e.Invalid.IsZero() || !other.Invalid.IsZero() && other.Invalid < e.Invalid {
+	if e.Invalid.IsZero() || (!other.Invalid.IsZero() && other.Invalid < e.Invalid) {
 		e.Invalid = other.Invalid
 	}
 	if other.Reason.Severity() > e.Reason.Severity() {
@@ -282,7 +282,7 @@ func readEntrySerial(element cryptobyte.String) (der []byte, defects entryDefect
 		return nil, 0, fmt.Errorf("serial number of %d bytes, want 1 to %d", len(serial), maxSerial)
 	}
 	shortest := shortestInteger(serial)
-	if shortest[0] >= 0x80 || len(shortest) == 1 && shortest[0] == 0 {
+	if shortest[0] >= 0x80 || (len(shortest) == 1 && shortest[0] == 0) {
 		defects |= serialNegative
 	}
 	if len(shortest) == len(serial) {
@@ -293,7 +293,7 @@ func readEntrySerial(element cryptobyte.String) (der []byte, defects entryDefect
 
 // shortestInteger strips redundant leading bytes from the content of an INTEGER.
 func shortestInteger(content []byte) []byte {
-	for len(content) > 1 && (content[0] == 0 && content[1] < 0x80 || content[0] == 0xff && content[1] >= 0x80) {
+	for len(content) > 1 && ((content[0] == 0 && content[1] < 0x80) || (content[0] == 0xff && content[1] >= 0x80)) {
 		content = content[1:]
 	}
 	return content

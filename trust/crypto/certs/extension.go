@@ -110,7 +110,7 @@ func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.S
 		}
 	}
 	c.readOtherCode(id, value)
-	if critical && !harmlessCritical[id] || id == oidNameConstraints {
+	if (critical && !harmlessCritical[id]) || id == oidNameConstraints {
 		c.critical = append(c.critical, id)
 	}
 	return nil

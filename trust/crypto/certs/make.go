@@ -76,7 +76,7 @@ func Issue(rand io.Reader, t Template, public *sm2sig.PublicKey, issuer *Certifi
 	signed, err := t.fill(rand, public)
 	switch {
 	case err != nil:
-	case !issuer.CA || issuer.KeyUsagePresent && issuer.KeyUsage&KeyCertSign == 0:
+	case !issuer.CA || (issuer.KeyUsagePresent && issuer.KeyUsage&KeyCertSign == 0):
 		err = ErrNotCA
 	case issuer.key.sm2 == nil || issuer.key.sm2.ID() != issuerKey.Public().ID():
 		err = errors.New("the signing key is not the one in the CA's certificate")

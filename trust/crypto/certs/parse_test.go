@@ -183,7 +183,7 @@ func TestParseTolerates(t *testing.T) {
 		if err := got.CheckConformity(); err != nil && strings.HasPrefix(c.defect, "non-conforming") {
 			defects = append(defects, err.Error())
 		}
-		if has := strings.Contains(strings.Join(defects, "; "), c.defect); !has || c.defect == "" && len(defects) > 0 {
+		if has := strings.Contains(strings.Join(defects, "; "), c.defect); !has || (c.defect == "" && len(defects) > 0) {
 			t.Errorf("%s: defects = %q, want %q", name, defects, c.defect)
 		}
 		if err := got.CanSign(certs.SignDocuments); !errors.Is(err, c.signing) {
@@ -406,7 +406,7 @@ func TestValidityForms(t *testing.T) {
 		made := craftedFrom(root, key)
 		made.validity = sequence(element(c.tag, []byte(c.text)), element(general, []byte("20990101000000Z")))
 		got, err := certs.Parse(made.sign(t, root.key))
-		if (err == nil) != (c.want != "") || err == nil && got.NotBefore.String() != c.want {
+		if (err == nil) != (c.want != "") || (err == nil && got.NotBefore.String() != c.want) {
 			t.Errorf("notBefore %q (tag %d) = %v, %v, want %q", c.text, c.tag, got, err, c.want)
 		}
 	}

@@ -161,7 +161,7 @@ func CheckPath(path []*Certificate, a PathOptions) error {
 		if err != nil {
 			return fmt.Errorf("%w: certificate %d: %w", ErrNoPath, i+1, err)
 		}
-		if (i > 0 || a.FirstIsCertificateIssuer && c.CA) && !c.selfIssued() {
+		if (i > 0 || (a.FirstIsCertificateIssuer && c.CA)) && !c.selfIssued() {
 			cas++
 		}
 	}

@@ -60,7 +60,7 @@ func TestPath(t *testing.T) {
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: Path = %d certificates, %v, want %d", name, len(got), err, len(c.want))
 		}
-		if (c.want == nil) != errors.Is(err, certs.ErrNoPath) || c.why != nil && !errors.Is(err, c.why) {
+		if (c.want == nil) != errors.Is(err, certs.ErrNoPath) || (c.why != nil && !errors.Is(err, c.why)) {
 			t.Errorf("%s: Path = %v, want ErrNoPath with %v", name, err, c.why)
 		}
 	}
@@ -93,7 +93,7 @@ func TestPathLengthIsBounded(t *testing.T) {
 	}
 	for i, c := range chain {
 		path, err := pathTo(c.Certificate, list(chain...), list(root))
-		if wantPath := i+1 <= certs.MaxPathLength; wantPath != (err == nil) || wantPath && len(path) != i+1 {
+		if wantPath := i+1 <= certs.MaxPathLength; wantPath != (err == nil) || (wantPath && len(path) != i+1) {
 			t.Errorf("Path of %d certificates: got %d, %v", i+1, len(path), err)
 		}
 	}

@@ -140,7 +140,7 @@ type Scope struct {
 
 // Covers reports whether the CRL is complete for c, given that c's distribution point has these names.
 func (s *Scope) Covers(c *Certificate, points []crladdress.Point) bool {
-	if s.SomeReasons || s.OnlyUsers && c.CA || s.OnlyCAs && !c.CA {
+	if s.SomeReasons || (s.OnlyUsers && c.CA) || (s.OnlyCAs && !c.CA) {
 		return false
 	}
 	return !s.Named || slices.ContainsFunc(s.Points, func(p crladdress.Point) bool { return slices.Contains(points, p) })

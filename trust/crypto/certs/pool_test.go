@@ -32,7 +32,7 @@ func TestPathAtAMoment(t *testing.T) {
 		{13, nil}, // the leaf has expired
 	} {
 		got, err := pool.Path(leaf.Certificate, certs.PathOptions{At: begin.Add(time365(c.year))}, nil)
-		if !slices.Equal(got, c.want) || c.want == nil && !errors.Is(err, certs.ErrNotInForce) {
+		if !slices.Equal(got, c.want) || (c.want == nil && !errors.Is(err, certs.ErrNotInForce)) {
 			t.Errorf("after %d years Path = %d certificates, %v, want %d", c.year, len(got), err, len(c.want))
 		}
 	}
@@ -66,7 +66,7 @@ func TestPathLength(t *testing.T) {
 		{"an end entity under the CA's new key", selfIssued.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{}, true},
 	} {
 		path, err := pool.Path(c.of, c.ask, nil)
-		if c.wants != (err == nil) || !c.wants && !errors.Is(err, certs.ErrPathLength) {
+		if c.wants != (err == nil) || (!c.wants && !errors.Is(err, certs.ErrPathLength)) {
 			t.Errorf("%s: Path = %d certificates, %v, want one: %v", c.name, len(path), err, c.wants)
 		}
 		if c.wants && certs.CheckPath(path, c.ask) != nil {

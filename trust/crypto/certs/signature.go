@@ -117,7 +117,7 @@ func parsePSS(params cryptobyte.String) signatureScheme {
 
 // fits reports whether the key type matches the scheme.
 func (s signatureScheme) fits(key publicKey) bool {
-	return s.kind == digests.SM2 && key.sm2 != nil || s.kind == digests.ECDSA && key.ec != nil || s.kind == digests.RSA && key.rsa != nil
+	return (s.kind == digests.SM2 && key.sm2 != nil) || (s.kind == digests.ECDSA && key.ec != nil) || (s.kind == digests.RSA && key.rsa != nil)
 }
 
 // verify checks a signature. The key type must match the scheme, so ECDSA and SM2 cannot be confused.

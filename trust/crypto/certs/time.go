@@ -18,7 +18,7 @@ var errTime = errors.New("neither a UTCTime nor a GeneralizedTime with whole sec
 func readTime(s *cryptobyte.String) (trust.Time, error) {
 	var content cryptobyte.String
 	var tag asn1.Tag
-	if !s.ReadAnyASN1(&content, &tag) || tag != asn1.UTCTime && tag != asn1.GeneralizedTime {
+	if !s.ReadAnyASN1(&content, &tag) || (tag != asn1.UTCTime && tag != asn1.GeneralizedTime) {
 		return 0, errTime
 	}
 	r := digitReader{rest: content}
@@ -29,7 +29,7 @@ func readTime(s *cryptobyte.String) (trust.Time, error) {
 		year += 100
 	}
 	month, day, hour, minute, second := r.pair(), r.pair(), r.pair(), r.pair(), 0
-	if tag == asn1.GeneralizedTime || len(r.rest) > 0 && r.rest[0] >= '0' && r.rest[0] <= '9' {
+	if tag == asn1.GeneralizedTime || (len(r.rest) > 0 && r.rest[0] >= '0' && r.rest[0] <= '9') {
 		second = r.pair()
 	}
 	offset := r.zone()
@@ -73,7 +73,7 @@ func (r *digitReader) zone() time.Duration {
 	}
 	hours, minutes := r.pair(), r.pair()
 	offset := time.Duration(hours)*time.Hour + time.Duration(minutes)*time.Minute
-	r.bad = r.bad || sign != '+' && sign != '-' || hours > 23 || minutes > 59 || offset == 0
+	r.bad = r.bad || (sign != '+' && sign != '-') || hours > 23 || minutes > 59 || offset == 0
 	if sign == '-' {
 		return -offset
 	}

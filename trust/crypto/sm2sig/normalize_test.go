@@ -59,7 +59,7 @@ func FuzzNormalize(f *testing.F) {
 	f.Add(make([]byte, RawSize))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		rs, form := Normalize(value)
-		if (form == FormNone) != (rs == nil) || rs != nil && len(rs) != RawSize {
+		if (form == FormNone) != (rs == nil) || (rs != nil && len(rs) != RawSize) {
 			t.Errorf("Normalize(%x) = %x, %v", value, rs, form)
 		}
 	})

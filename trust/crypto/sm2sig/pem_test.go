@@ -98,7 +98,7 @@ func TestDecryptPEMRejects(t *testing.T) {
 		{"too long", append(bytes.Clone(good), bytes.Repeat([]byte("\n"), maxPEMSize)...), passphrase, nil, "want at most"},
 	} {
 		k, err := DecryptPEM(c.data, c.pass)
-		if err == nil || k != nil || c.want != nil && !errors.Is(err, c.want) || !strings.Contains(err.Error(), c.text) {
+		if err == nil || k != nil || (c.want != nil && !errors.Is(err, c.want)) || !strings.Contains(err.Error(), c.text) {
 			t.Errorf("DecryptPEM(%s) = %v, %v, want an error %v %q", c.name, k, err, c.want, c.text)
 		}
 	}

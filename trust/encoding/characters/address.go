@@ -32,7 +32,7 @@ func ValidHTTPS(s string) bool {
 func authority(s string) bool {
 	if inner, ok := strings.CutPrefix(s, "["); ok {
 		address, port, closed := strings.Cut(inner, "]")
-		return closed && ipv6(address) && (port == "" || port[0] == ':' && number(port[1:], maxPort))
+		return closed && ipv6(address) && (port == "" || (port[0] == ':' && number(port[1:], maxPort)))
 	}
 	host, port, has := strings.Cut(s, ":")
 	return (ipv4(host) || name(host)) && (!has || number(port, maxPort))
@@ -62,7 +62,7 @@ func ipv4(s string) bool {
 func ipv6(s string) bool {
 	before, after, short := strings.Cut(s, "::")
 	n := groups(before) + groups(after)
-	return n == 8 && !short || n >= 0 && n < 8 && short
+	return (n == 8 && !short) || (n >= 0 && n < 8 && short)
 }
 
 // groups returns the number of groups in s, or a large negative number if s is malformed.

@@ -87,7 +87,7 @@ func FuzzDecode(f *testing.F) {
 	f.Add([]byte("\xb8\xbd\xbc\xfe"))
 	f.Add([]byte("附件"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if text, ok := charset.Decode(b); !utf8.ValidString(text) || !ok && text != "" {
+		if text, ok := charset.Decode(b); !utf8.ValidString(text) || (!ok && text != "") {
 			t.Errorf("Decode(%q) = %q, %v", b, text, ok)
 		}
 	})

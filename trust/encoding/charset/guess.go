@@ -21,7 +21,7 @@ const firstNotLatin = 0x250
 
 // Add looks at the next part of the file. Parts must end between characters, as lines do.
 func (g *Guesser) Add(part []byte) {
-	g.marked = g.marked || !g.started && bytes.HasPrefix(part, []byte("\ufeff"))
+	g.marked = g.marked || (!g.started && bytes.HasPrefix(part, []byte("\ufeff")))
 	g.started, g.invalid = true, g.invalid || !utf8.Valid(part)
 	for !g.invalid && !g.notHan && len(part) > 0 {
 		r, size := utf8.DecodeRune(part)
@@ -34,7 +34,7 @@ func (g *Guesser) Add(part []byte) {
 
 // Encoding returns the encoding of the parts so far.
 func (g *Guesser) Encoding() Encoding {
-	if !g.marked && (g.invalid || !g.notHan && g.notLatin) {
+	if !g.marked && (g.invalid || (!g.notHan && g.notLatin)) {
 		return GBK
 	}
 	return UTF8

@@ -83,7 +83,7 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if a.Point() == "" || a.URL == "" && !a.LDAP {
+		if a.Point() == "" || (a.URL == "" && !a.LDAP) {
 			t.Errorf("Parse(%q) = %+v, which names nothing", text, a)
 		}
 		if u, err := url.Parse(a.URL); a.URL != "" && (err != nil || !strings.HasPrefix(a.Host, u.Host)) {

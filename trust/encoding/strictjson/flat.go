@@ -80,7 +80,7 @@ func plainValue(s string) (v Value, rest string, ok bool) {
 	for n < len(s) && '0' <= s[n] && s[n] <= '9' {
 		n++
 	}
-	if n == 0 || n == len(s) || s[0] == '0' && n > 1 || s[n] != ',' && s[n] != '}' {
+	if n == 0 || n == len(s) || (s[0] == '0' && n > 1) || (s[n] != ',' && s[n] != '}') {
 		return v, s, false
 	}
 	return Value{Kind: Number, Text: s[:n]}, s[n:], true

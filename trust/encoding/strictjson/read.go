@@ -85,7 +85,7 @@ func (s *scanner) checkCoreForm(value any) error {
 }
 
 func isEmpty(v reflect.Value) bool {
-	return v.IsZero() || (v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0
+	return v.IsZero() || ((v.Kind() == reflect.Slice || v.Kind() == reflect.Map) && v.Len() == 0)
 }
 
 // readBytes accepts only canonical base64. Other decoders skip line breaks or ignore the unused bits.

@@ -65,7 +65,7 @@ func FuzzReadValue(f *testing.F) {
 			return
 		}
 		v, err := ReadValue(data)
-		if valid := json.Valid(data); err == nil && !valid || err != nil && valid && !stricter(err) {
+		if valid := json.Valid(data); (err == nil && !valid) || (err != nil && valid && !stricter(err)) {
 			t.Fatalf("ReadValue(%q) = %v, the standard library says that this is JSON: %v", data, err, valid)
 		}
 		if err != nil {

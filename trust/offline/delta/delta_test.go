@@ -63,7 +63,7 @@ func TestEveryDamageIsNoticed(t *testing.T) {
 			changed := slices.Clone(raw)
 			changed[i] ^= 1
 			framing := strings.HasSuffix(name, ".doc") && i < 10 // gzip's header has fields without meaning
-			if delta.Check(name, raw[:i]) == nil || !framing && delta.Check(name, changed) == nil {
+			if delta.Check(name, raw[:i]) == nil || (!framing && delta.Check(name, changed) == nil) {
 				t.Errorf("Check(%s) accepts damage at byte %d", name, i)
 			}
 		}

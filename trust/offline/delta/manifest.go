@@ -180,7 +180,7 @@ func (p *Province) Open() (h *head.Document, edge []statuslog.Node, err error) {
 	}
 	size := h.Log.Size
 	edge = EdgeOf(size)
-	if h.Province != p.Code || len(edge) != len(p.Edge) || p.From > size || len(p.Leaves) > 0 && p.From+uint64(len(p.Leaves)) != size {
+	if h.Province != p.Code || len(edge) != len(p.Edge) || p.From > size || (len(p.Leaves) > 0 && p.From+uint64(len(p.Leaves)) != size) {
 		return nil, nil, trust.Refuse(trust.Malformed, "the entry of %s does not fit its head", p.Code)
 	}
 	root := statuslog.EmptyRoot()

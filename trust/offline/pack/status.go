@@ -76,7 +76,7 @@ type statuses struct{ *Verified }
 // Events returns events only for CRLs. It reports a hit in a set as verdict.ErrMaybeRevoked.
 func (s statuses) Events(code trust.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
 	p := s.held[code]
-	if p == nil || authority == "" || kind.OfFile() || kind == statuslog.KindCredential && len(p.Authorities) > 0 && !slices.Contains(p.Authorities, authority) {
+	if p == nil || authority == "" || kind.OfFile() || (kind == statuslog.KindCredential && len(p.Authorities) > 0 && !slices.Contains(p.Authorities, authority)) {
 		return nil, verdict.ErrNotKnownOffline
 	}
 	for len(p.layers) < len(p.Layers) {

@@ -70,7 +70,7 @@ func open(signed []byte, store Store, readNational func([]byte) (*national.Docum
 	}
 	for i, p := range m.Provinces {
 		entry, listed := v.national.Province(p.Code)
-		if !listed || i > 0 && p.Code <= m.Provinces[i-1].Code {
+		if !listed || (i > 0 && p.Code <= m.Provinces[i-1].Code) {
 			return nil, trust.Refuse(trust.Malformed, "offline pack: province %.20q is unknown or out of order", p.Code)
 		}
 		if err := v.addProvince(&m.Provinces[i], entry); err != nil {

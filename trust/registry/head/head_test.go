@@ -105,7 +105,7 @@ func TestHeadsThatAreRefused(t *testing.T) {
 		h := first()
 		test.change(h)
 		_, err := h.Payload()
-		if codeOf(err) != test.want || err != nil && !strings.Contains(fmt.Sprint(err), test.where) {
+		if codeOf(err) != test.want || (err != nil && !strings.Contains(fmt.Sprint(err), test.where)) {
 			t.Errorf("%s: Payload() = %v, want %q about %q", test.name, err, test.want, test.where)
 		}
 	}

@@ -180,7 +180,7 @@ func (a *Anchored) Covers(leaf *certs.Certificate) bool {
 	if itself && !leaf.CA {
 		return true
 	}
-	if !a.Certificate.CA || leaf.CA && !itself {
+	if !a.Certificate.CA || (leaf.CA && !itself) {
 		return false
 	}
 	if code := leaf.OrganizationCode(); code != "" && a.subjects[code] {

@@ -81,7 +81,7 @@ func TestEvaluate(t *testing.T) {
 		if test.name == "another root" {
 			test.refused["a"] = trust.OverClaim
 		}
-		if !slices.Equal(ids(got), test.counts) || fmt.Sprint(refused) != fmt.Sprint(test.refused) && len(refused)+len(test.refused) > 0 {
+		if !slices.Equal(ids(got), test.counts) || (fmt.Sprint(refused) != fmt.Sprint(test.refused) && len(refused)+len(test.refused) > 0) {
 			t.Errorf("%s: Evaluate() = %v counting and %v refused, want %v and %v", test.name, ids(got), got.Refused, test.counts, test.refused)
 		}
 		for _, a := range got.Anchors {

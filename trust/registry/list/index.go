@@ -85,7 +85,7 @@ func readIndex(b []byte, n int) (x index, _ error) {
 	}
 	x.rest, x.terms = b[:size], b[size:]
 	for i := range len(x.terms) / termSize {
-		if t := x.term(i); int(t&positionMask) >= n || i > 0 && t <= x.term(i-1) {
+		if t := x.term(i); int(t&positionMask) >= n || (i > 0 && t <= x.term(i-1)) {
 			return x, fmt.Errorf("term %d of the index is out of range or out of order", i)
 		}
 	}

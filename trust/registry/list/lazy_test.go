@@ -162,7 +162,7 @@ func (c comparison) certificates() {
 		})
 		c.same("CAs by name", len(c.p.CAs(x.Subject())) > 0, slices.ContainsFunc(h.CAs(), func(ca *certs.Certificate) bool { return ca.Subject() == x.Subject() }))
 		got, want := c.p.CRLPartitionOf(x), c.partitionOf(partitions, x)
-		if (got == nil) != (want == nil) || got != nil && (got.Point != want.Point || !slices.Equal(got.Series, want.Series)) {
+		if (got == nil) != (want == nil) || (got != nil && (got.Point != want.Point || !slices.Equal(got.Series, want.Series))) {
 			c.t.Errorf("%s: CRLPartitionOf(%s) = %v, want %v", c.name, x.SerialText, got, want)
 		}
 		key := x.KeyID()

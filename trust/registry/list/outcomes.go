@@ -168,7 +168,7 @@ func (o *outcomes) encode() []byte {
 func (o *outcomes) check() error {
 	reasons := o.Refused
 	for at, n := range o.Of {
-		if n < unverified || int(n) >= len(o.Chains) || n == refused && (len(reasons) == 0 || reasons[0].Anchor != uint32(at)) {
+		if n < unverified || int(n) >= len(o.Chains) || (n == refused && (len(reasons) == 0 || reasons[0].Anchor != uint32(at))) {
 			return fmt.Errorf("anchor %d has no outcome", at)
 		}
 		if n == refused {

@@ -50,7 +50,7 @@ func poolOf(roots []*certs.Certificate, chains [][]*certs.Certificate) *certs.Po
 // renewal with the same key. If above is set, it may also replace the anchor's own certificate; use this for certificates that the
 // anchor issued. It prefers a path without a certificate that n has as replaced.
 func (a *Anchored) PathAt(n *national.Document, t trust.Time, above bool) []*certs.Certificate {
-	if _, ok := certs.AllInForce(a.Path, t); ok && !slices.ContainsFunc(a.Path, n.Replaced) || a.pool == nil {
+	if _, ok := certs.AllInForce(a.Path, t); (ok && !slices.ContainsFunc(a.Path, n.Replaced)) || a.pool == nil {
 		return a.Path
 	}
 	options := certs.PathOptions{At: t, FirstIsCertificateIssuer: true, Renewed: above}

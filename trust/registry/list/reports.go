@@ -61,7 +61,7 @@ func (h *Indexed) Refusals() []RefusedAnchor {
 // refused, and those that Evaluated.Revoked names under n, which may be nil. It omits withdrawn anchors, because no list can remove them.
 // The result is cached and must not be modified.
 func (h *Indexed) NeedCorrection(n *national.Document, now trust.Time) []RefusedAnchor {
-	if n == nil || h.Refused == 0 && len(n.RevokedCertificates) == 0 {
+	if n == nil || (h.Refused == 0 && len(n.RevokedCertificates) == 0) {
 		return nil
 	}
 	hour := now / 3600

@@ -57,7 +57,7 @@ func (h *Indexed) Below(is func(*certs.Certificate) bool) Selection {
 		return s
 	}
 	for at, n := range t.Of {
-		if n == unverified || n >= 0 && slices.ContainsFunc(cas.chains[n], is) {
+		if n == unverified || (n >= 0 && slices.ContainsFunc(cas.chains[n], is)) {
 			s.at = append(s.at, uint32(at))
 		}
 	}

@@ -54,7 +54,7 @@ func (a *API) Check(at string) error {
 			return trust.BadField(at+".urls", "%.60q, want an address such as https://10.31.0.1:8100", address)
 		}
 	}
-	if a.CAs != nil && len(a.CAs) == 0 || len(a.CAs) > maxAPICAs ||
+	if (a.CAs != nil && len(a.CAs) == 0) || len(a.CAs) > maxAPICAs ||
 		slices.ContainsFunc(a.CAs, func(der []byte) bool { return len(der) == 0 || len(der) > maxCertificate }) {
 		return trust.BadField(at+".cas", "want 1 to %d certificates of at most %d bytes", maxAPICAs, maxCertificate)
 	}

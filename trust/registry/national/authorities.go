@@ -57,6 +57,6 @@ func (p *Province) Granted(authority string) bool {
 func matchesAny(patterns []string, s string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		prefix, wildcard := strings.CutSuffix(pattern, "*")
-		return s == pattern || wildcard && strings.HasPrefix(s, prefix)
+		return s == pattern || (wildcard && strings.HasPrefix(s, prefix))
 	})
 }

@@ -153,7 +153,7 @@ func TestKeyProofMessage(t *testing.T) {
 		{national.RoleNational, "310000", false}, {national.RoleHead, "", false}, {national.RoleList, "31", false}, {"admin", "310000", false},
 	} {
 		k, err := national.NewKey(key(0), test.role, test.code)
-		if (err == nil) != test.ok || err == nil && !k.Proves(test.role, test.code) {
+		if (err == nil) != test.ok || (err == nil && !k.Proves(test.role, test.code)) {
 			t.Errorf("NewKey(%s, %q) = %v, want a proved key: %v", test.role, test.code, err, test.ok)
 		}
 	}

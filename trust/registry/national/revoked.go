@@ -139,5 +139,5 @@ func validSerial(text string) bool {
 	if err != nil || len(b) == 0 || len(b) > maxSerialBytes || hex.EncodeToString(b) != text {
 		return false
 	}
-	return len(b) == 1 || (b[0] != 0 || b[1] >= 0x80) && (b[0] != 0xff || b[1] < 0x80)
+	return len(b) == 1 || ((b[0] != 0 || b[1] >= 0x80) && (b[0] != 0xff || b[1] < 0x80))
 }

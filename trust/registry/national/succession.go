@@ -49,7 +49,7 @@ func (d *Document) CheckSignedAfter(prev *Document) error {
 // Contradicts reports whether d and held belong to different chains: d has held's number and another digest, or the next number and
 // another predecessor. It verifies no signatures.
 func (d *Document) Contradicts(held *Document) bool {
-	return d.Sequence == held.Sequence && d.Digest != held.Digest || d.Sequence == held.Sequence+1 && d.Previous != held.Digest
+	return (d.Sequence == held.Sequence && d.Digest != held.Digest) || (d.Sequence == held.Sequence+1 && d.Previous != held.Digest)
 }
 
 // CheckContinues is CheckFollows without the signature checks. Use it only if a trusted party has already made them.

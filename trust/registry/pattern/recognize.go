@@ -135,7 +135,7 @@ func longestStart(all []claim, code string) (start string, claimed bool) {
 	address := hasAddress(code)
 	for _, c := range all {
 		s := c.Pattern.Start
-		if (!claimed || len(s) > len(start)) && strings.HasPrefix(code, s) && (distinctive(s) || !address && c.fits(code)) {
+		if (!claimed || len(s) > len(start)) && strings.HasPrefix(code, s) && (distinctive(s) || (!address && c.fits(code))) {
 			start, claimed = s, true
 		}
 	}
@@ -155,7 +155,7 @@ func runTogether(all []claim, code, start string) bool {
 	}
 	return slices.ContainsFunc(all, func(c claim) bool {
 		s := c.Pattern.Start
-		return c.Pattern.Kind == Live && (distinctive(s) && strings.Contains(rest, fold(s)) || c.fits(half) && code[len(half):] == half)
+		return c.Pattern.Kind == Live && ((distinctive(s) && strings.Contains(rest, fold(s))) || (c.fits(half) && code[len(half):] == half))
 	})
 }
 
@@ -194,7 +194,7 @@ func (r *Recognition) addOwnersOfHalves(all []claim, code string) {
 // changes the home. Another member's pattern needs a distinctive start for that: bare shapes coincide by chance.
 func (r *Recognition) preferPrinted(all []claim, code string) {
 	for _, c := range all {
-		if c.Pattern.Kind != Printed || !c.fits(code) || c.Pattern.Start == "" && hasAddress(code) {
+		if c.Pattern.Kind != Printed || !c.fits(code) || (c.Pattern.Start == "" && hasAddress(code)) {
 			continue
 		}
 		for i := range r.Candidates {

@@ -77,7 +77,7 @@ func (d *Difference) compareSiblings(a *list.Anchor, siblings []*list.Anchor) {
 	d.note(riskFurtherCertificate, a.ID, phrase.New("is new"))
 	weaker := func(old *list.Anchor) bool {
 		was, is := old.StatusCoverage, a.StatusCoverage
-		return was.Kind == list.CoverageLog && is.Kind != was.Kind || weakerInterval(was, is)
+		return (was.Kind == list.CoverageLog && is.Kind != was.Kind) || weakerInterval(was, is)
 	}
 	if i := slices.IndexFunc(siblings, weaker); i >= 0 && a.HasRole(list.RoleIssuer) {
 		d.compareCoverage(a.ID, siblings[i].StatusCoverage, a.StatusCoverage)
@@ -123,7 +123,7 @@ func (a addition) grants() phrase.Text {
 
 // statesStatuses reports whether the anchor's signer and coverage have any effect.
 func (a addition) statesStatuses() bool {
-	return a.HasRole(list.RoleIssuer) && len(a.CredentialTypes) > 0 || a.StatusSigner != list.SignerSelf || a.StatusCoverage.Kind != list.CoverageNone
+	return (a.HasRole(list.RoleIssuer) && len(a.CredentialTypes) > 0) || a.StatusSigner != list.SignerSelf || a.StatusCoverage.Kind != list.CoverageNone
 }
 
 // day returns the date of t in the reader's zone.

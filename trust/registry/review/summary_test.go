@@ -207,7 +207,7 @@ func TestDangerousChanges(t *testing.T) {
 		c.change(next)
 		d := Compare(fullList(), next)
 		first, text := d.Summarize()[0], summaryText(d)
-		if c.want == routine && first.Dangerous > 0 || c.want != routine && first.Heading.Format != riskHeadings[c.want].Format || !strings.Contains(text, c.says) {
+		if (c.want == routine && first.Dangerous > 0) || (c.want != routine && first.Heading.Format != riskHeadings[c.want].Format) || !strings.Contains(text, c.says) {
 			t.Errorf("%s: the summary is\n%swant risk %d first, and %q", name, text, c.want, c.says)
 		}
 	}

@@ -73,7 +73,7 @@ func (c *chainCase) answer() error {
 		if err == nil {
 			err = takeIn(crl, anchors, log, c.at)
 		}
-		taken = taken || err == nil && !crl.Delta && crl.Issuer() == leaf.Issuer()
+		taken = taken || (err == nil && !crl.Delta && crl.Issuer() == leaf.Issuer())
 		refused = errors.Join(refused, err)
 	}
 	for _, one := range path {

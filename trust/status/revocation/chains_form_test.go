@@ -47,11 +47,11 @@ func oddForm(c *x509.Certificate) bool {
 	_, criticalNames, names := extensionOf(c, 2, 5, 29, 17)
 	key, isRSA := c.PublicKey.(*rsa.PublicKey)
 	return c.Version != 3 || c.SerialNumber.Sign() <= 0 || len(c.SerialNumber.Bytes()) >= 20 ||
-		c.IsCA && len(c.SubjectKeyId) == 0 || criticalSubject || oddAuthorityKey(c, selfSigned) ||
-		constraints && c.IsCA && !criticalConstraints ||
-		c.KeyUsage != 0 && c.IsCA != (c.KeyUsage&x509.KeyUsageCertSign != 0) ||
-		names && criticalNames != (len(c.Subject.Names) == 0) ||
-		isRSA && key.N.BitLen()%8 != 0
+		(c.IsCA && len(c.SubjectKeyId) == 0) || criticalSubject || oddAuthorityKey(c, selfSigned) ||
+		(constraints && c.IsCA && !criticalConstraints) ||
+		(c.KeyUsage != 0 && c.IsCA != (c.KeyUsage&x509.KeyUsageCertSign != 0)) ||
+		(names && criticalNames != (len(c.Subject.Names) == 0)) ||
+		(isRSA && key.N.BitLen()%8 != 0)
 }
 
 // oddAuthorityKey: a key identifier alone, not critical; only a root may lack it.
@@ -62,7 +62,7 @@ func oddAuthorityKey(c *x509.Certificate, selfSigned bool) bool {
 	}
 	var fields []asn1.RawValue
 	_, err := asn1.Unmarshal(value, &fields)
-	return critical || err != nil || len(fields) != 1 || fields[0].Tag != 0 || selfSigned && !bytes.Equal(fields[0].Bytes, c.SubjectKeyId)
+	return critical || err != nil || len(fields) != 1 || fields[0].Tag != 0 || (selfSigned && !bytes.Equal(fields[0].Bytes, c.SubjectKeyId))
 }
 
 // oddList reports whether a CRL lacks its number, or has it critical.

@@ -48,7 +48,7 @@ var deviations = []deviation{
 		return hasExtension(33)(c) || hasExtension(36)(c) || hasExtension(54)(c)
 	})},
 	{"certificate policies", true, func(_ *chainCase, all []*x509.Certificate) bool {
-		return slices.ContainsFunc(all, hasExtension(36)) || slices.ContainsFunc(all, hasExtension(32)) && !sharePolicy(all)
+		return slices.ContainsFunc(all, hasExtension(36)) || (slices.ContainsFunc(all, hasExtension(32)) && !sharePolicy(all))
 	}},
 	{"algorithms", false, func(c *chainCase, _ []*x509.Certificate) bool {
 		dsa := []byte("\x06\x07\x2a\x86\x48\xce\x38\x04\x01")

@@ -161,7 +161,7 @@ func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
 // checkCAStatus rejects a CRL if the CA's certificate had a final status when the CRL was issued. A revocation applies regardless of
 // its date, because a stolen key can backdate a CRL. So does a doubt.
 func checkCAStatus(crl *certs.CRL, state statuslog.State) error {
-	if state.Status == statuslog.StatusRevoked || state.Status == statuslog.StatusInDoubt || state.Status.Final() && state.Since <= crl.ThisUpdate {
+	if state.Status == statuslog.StatusRevoked || state.Status == statuslog.StatusInDoubt || (state.Status.Final() && state.Since <= crl.ThisUpdate) {
 		return trust.Refuse(trust.BadSignature, "CRL: the certificate of its CA is no longer valid: %s since %s", state.Status, state.Since)
 	}
 	return nil
@@ -198,7 +198,7 @@ func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, auth
 				}
 				// Among certificates with the same name, prefer the error of one that may sign CRLs.
 				known = true
-				if why == nil || !errors.Is(why, certs.ErrNotInForce) && !errors.Is(err, certs.ErrNotCRLSigner) {
+				if why == nil || (!errors.Is(why, certs.ErrNotInForce) && !errors.Is(err, certs.ErrNotCRLSigner)) {
 					why = err
 				}
 			}
@@ -266,5 +266,5 @@ func (in *CheckedCRL) reason() string {
 func (in *CheckedCRL) supersedes(e *statuslog.Entry) bool {
 	tag, text, fromDelta := strings.Cut(e.Reason, byDelta)
 	issued, err := trust.ParseTime(text)
-	return tag == in.tag && (!fromDelta || err == nil && issued < in.CRL.ThisUpdate)
+	return tag == in.tag && (!fromDelta || (err == nil && issued < in.CRL.ThisUpdate))
 }

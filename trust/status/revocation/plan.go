@@ -31,7 +31,7 @@ func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 	p := &Plan{}
 	listed := make(map[trust.Subject]bool) // certificates on hold or in doubt that the CRL still lists
 	for e := range in.CRL.Entries() {
-		if in.CRL.Delta && (e.Reason == certs.RemoveFromCRL || e.Reason == certs.CertificateHold && in.outdated) {
+		if in.CRL.Delta && (e.Reason == certs.RemoveFromCRL || (e.Reason == certs.CertificateHold && in.outdated)) {
 			continue
 		}
 		subject := statuslog.CertificateSubject(in.CRL.Issuer(), e.SerialDER)

@@ -142,7 +142,7 @@ func (w *world) take(c *certs.CRL, page int) (total revocation.Plan) {
 		if err != nil {
 			w.t.Fatal(err)
 		}
-		if len(p.Events) > page && !p.Complete || len(p.Events) > page+1 {
+		if (len(p.Events) > page && !p.Complete) || len(p.Events) > page+1 {
 			w.t.Fatalf("plan of %d events, want at most %d", len(p.Events), page)
 		}
 		w.log.append(p.Events...)
@@ -162,7 +162,7 @@ func (w *world) status(n int) statuslog.State {
 
 func (w *world) want(n int, status statuslog.Status, since trust.Time) {
 	w.t.Helper()
-	if got := w.status(n); got.Status != status || status != 0 && got.Since != since {
+	if got := w.status(n); got.Status != status || (status != 0 && got.Since != since) {
 		w.t.Errorf("certificate %d: %s since %s, want %s since %s", n, got.Status, got.Since, status, since)
 	}
 }
@@ -308,7 +308,7 @@ func TestCheckRefuses(t *testing.T) {
 	} {
 		_, err := revocation.Check(c.crl(), &national.Document{}, w.anchors, c.caller, w.log, now, skew)
 		r, refused := trust.AsRefusal(err)
-		if c.code == "" && err != nil || c.code != "" && (!refused || r.Code != c.code) {
+		if (c.code == "" && err != nil) || (c.code != "" && (!refused || r.Code != c.code)) {
 			t.Errorf("%s: Check = %v, want code %q", c.name, err, c.code)
 		}
 	}
@@ -349,7 +349,7 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 				}
 				e := entry(i, reasons[random.IntN(len(reasons))], made-trust.Time(random.IntN(30))*hour)
 				held[i] = e.Reason == certs.CertificateHold
-				final[i] = final[i] || !held[i] && e.Reason != certs.RemoveFromCRL
+				final[i] = final[i] || (!held[i] && e.Reason != certs.RemoveFromCRL)
 				entries = append(entries, e)
 			}
 			c := whole.make(whole.template(made, entries...))
@@ -367,7 +367,7 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 				if a.Status != b.Status || a.Since != b.Since {
 					t.Fatalf("seed %d, CRL %d, certificate %d: whole %s since %s, in pages %s since %s", seed, n, i, a.Status, a.Since, b.Status, b.Since)
 				}
-				if a.Final != final[i] || !final[i] && held[i] != (a.Status == statuslog.StatusSuspended) {
+				if a.Final != final[i] || (!final[i] && held[i] != (a.Status == statuslog.StatusSuspended)) {
 					t.Fatalf("seed %d, CRL %d, certificate %d: %s, want final %v or held %v", seed, n, i, a.Status, final[i], held[i])
 				}
 			}

@@ -102,7 +102,7 @@ func (x *expansion) add(e statuslog.Event) {
 	switch i, taken := x.index[moment{e.Subject, e.Effective}]; {
 	case !taken:
 		x.index[moment{e.Subject, e.Effective}], x.events = len(x.events), append(x.events, e)
-	case !x.events[i].Status.Final() && (e.Status.Final() || x.events[i].Status == statuslog.StatusValid && adverse(e.Status)):
+	case !x.events[i].Status.Final() && (e.Status.Final() || (x.events[i].Status == statuslog.StatusValid && adverse(e.Status))):
 		e.Corrects = x.events[i].Corrects
 		x.events[i] = e
 	case e.Licence != nil && x.events[i].Status == statuslog.StatusValid: // two pins

@@ -101,7 +101,7 @@ func AppliesToLocalName(e statuslog.Event, version int, own, local statuslog.Sta
 	switch earlier := versionOf(local); {
 	case e.Status == statuslog.StatusSuperseded, own.Status == statuslog.StatusSuperseded && e.Corrects == nil, earlier > version:
 		return false, nil
-	case local.Final && OfVersion(*local.Entry) && (e.Corrects != nil && !staysFinal(own, e) || earlier < version && !own.Final && !e.Status.Final()):
+	case local.Final && OfVersion(*local.Entry) && ((e.Corrects != nil && !staysFinal(own, e)) || (earlier < version && !own.Final && !e.Status.Final())):
 		return true, new(local.Entry.Ref)
 	}
 	return true, nil
@@ -118,7 +118,7 @@ func staysFinal(s statuslog.State, e statuslog.Event) bool {
 // The reader of a file finds only the subjects that the links name, and writers keep the subject key of earlier events. With a first event,
 // a new key therefore cannot move the licence's events elsewhere. No event is earlier than a pin, so it lifts nothing.
 func Pin(name trust.Subject, s statuslog.State, local *trust.Subject) *statuslog.Event {
-	if s.Entry != nil && (local == nil || s.Licence != nil && *s.Licence == *local && s.VoidLink == nil) {
+	if s.Entry != nil && (local == nil || (s.Licence != nil && *s.Licence == *local && s.VoidLink == nil)) {
 		return nil
 	}
 	return &statuslog.Event{

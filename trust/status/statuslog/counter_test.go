@@ -72,7 +72,7 @@ func TestCounterKeysAndSpans(t *testing.T) {
 		m := LeafMeta{tt.position, tt.province, tt.author, 1, tt.key.ID(), tt.operator}
 		c := NewCounter(l)
 		key, why := c.Key(m)
-		if why != tt.want || (key != nil) != (why == Counts) || key != nil && !key.Equal(tt.key) {
+		if why != tt.want || (key != nil) != (why == Counts) || (key != nil && !key.Equal(tt.key)) {
 			t.Errorf("%s: Key = %v, %q, want %q", tt.name, key, why, tt.want)
 		}
 		counts, why := c.Next(m)

@@ -16,7 +16,7 @@ func (b *Batch) checkCRLAuthority(i int) error {
 	switch kind := b.Events[i].Kind; {
 	case b.Authority != CRLAuthority && kind == KindCRL:
 		return trust.Refuse(trust.Malformed, "event %d has kind crl, which only the import of a CRL creates", i)
-	case b.Authority == CRLAuthority && (!b.Operator || kind != KindCRL && kind != KindCertificate):
+	case b.Authority == CRLAuthority && (!b.Operator || (kind != KindCRL && kind != KindCertificate)):
 		return trust.Refuse(trust.Malformed, "kind %d of event %d: the operator signs the events from CRLs, and only those, as %q", kind, i, CRLAuthority)
 	}
 	return nil

@@ -74,7 +74,7 @@ func Fold(entries []Entry, at trust.Time) State {
 			}
 		case standing != nil && standing.overflows(): // e is under another subject key, and the unread events may have a final one
 			continue
-		case standing == nil || e.overflows() || e.Effective >= standing.Effective || standing.Status == StatusValid && e.Status != StatusValid:
+		case standing == nil || e.overflows() || e.Effective >= standing.Effective || (standing.Status == StatusValid && e.Status != StatusValid):
 			standing = e
 			if e.Status == StatusValid && final == nil {
 				successor = nil
@@ -144,7 +144,7 @@ func voidLink(entries []Entry, linking, standing *Entry) *Entry {
 		switch e := &entries[i]; {
 		case !e.Void || e.Licence == nil:
 		case standing == nil && e.Kind == KindAffirmation: // a file that is not affirmed is not valid anyway
-		case linking == nil || !linking.hasLinkOf(e) && !linking.follows(e):
+		case linking == nil || (!linking.hasLinkOf(e) && !linking.follows(e)):
 			return e
 		}
 	}

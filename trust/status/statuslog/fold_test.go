@@ -83,7 +83,7 @@ func TestFold(t *testing.T) {
 				t.Errorf("%s: Fold(day %d) = %v since day %d, final %v, want %v since day %d",
 					tt.name, want.day, got.Status, got.Since/day, got.Final, want.status, want.since)
 			}
-			if (got.Entry == nil) != (got.Status == 0) || got.Entry != nil && got.Entry.Status != got.Status {
+			if (got.Entry == nil) != (got.Status == 0) || (got.Entry != nil && got.Entry.Status != got.Status) {
 				t.Errorf("%s: Fold(day %d).Entry = %+v, want the event that decided", tt.name, want.day, got.Entry)
 			}
 		}
@@ -202,10 +202,10 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 				if later.Effective > at {
 					continue
 				}
-				taken = taken || later.Corrects != nil && *later.Corrects == e.Ref
+				taken = taken || (later.Corrects != nil && *later.Corrects == e.Ref)
 				lifted = lifted || later.Effective >= e.Effective
 			}
-			final = final || e.Status.Final() && !taken
+			final = final || (e.Status.Final() && !taken)
 			if e.Status != StatusValid && !taken && !lifted && got.Status == StatusValid {
 				t.Fatalf("Fold(%+v, day %d) = valid, though event %d (%v) stands", events, at/day, i, e.Status)
 			}

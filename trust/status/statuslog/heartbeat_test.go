@@ -27,7 +27,7 @@ func TestOnlyTheAuthorityCanSignAHeartbeat(t *testing.T) {
 	}
 	for _, key := range []*sm2sig.PrivateKey{own, other, operator} {
 		s := trusttest.Must(statuslog.ReadHeartbeat(trusttest.Must(exampleHeartbeat.Sign(key))))
-		if id, err := s.VerifyUnder(l); (err == nil) != (key == own) || err == nil && id != own.Public().ID() || s.Heartbeat != exampleHeartbeat {
+		if id, err := s.VerifyUnder(l); (err == nil) != (key == own) || (err == nil && id != own.Public().ID()) || s.Heartbeat != exampleHeartbeat {
 			t.Errorf("VerifyUnder() of %+v = %s, %v; the key is the authority's: %t", s.Heartbeat, id, err, key == own)
 		}
 	}

@@ -118,7 +118,7 @@ func (e *Event) check(home trust.Province, i int) error {
 	if e.Kind == KindFile && !e.Expires.IsZero() {
 		return trust.Refuse(trust.Malformed, "event %d of kind file has expires, which belongs in the affirmation", i)
 	}
-	if e.Licence != nil && (e.Kind != KindAffirmation && e.Kind != KindCredential || e.Status != StatusValid || e.Licence.IsZero()) {
+	if e.Licence != nil && ((e.Kind != KindAffirmation && e.Kind != KindCredential) || e.Status != StatusValid || e.Licence.IsZero()) {
 		return trust.Refuse(trust.Malformed, "event %d of kind %s names a licence, want an affirmation or a valid credential, and a subject other than zero", i, e.Kind)
 	}
 	return e.checkLinks(home, i)

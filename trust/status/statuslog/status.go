@@ -152,7 +152,7 @@ func ParseStatus(s string) (Status, error) {
 }
 
 // Known reports whether an event may have the status s.
-func (s Status) Known() bool { return s >= StatusValid && s <= StatusSettled || s == StatusOther }
+func (s Status) Known() bool { return (s >= StatusValid && s <= StatusSettled) || s == StatusOther }
 
 func (s Status) derived() bool { return s == StatusInDoubt || s == StatusExpired || s == StatusUnknown }
 

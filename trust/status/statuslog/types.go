@@ -35,7 +35,7 @@ type EventRef struct {
 
 // Before reports whether r precedes other in the log.
 func (r EventRef) Before(other EventRef) bool {
-	return r.Position < other.Position || r.Position == other.Position && r.Index < other.Index
+	return r.Position < other.Position || (r.Position == other.Position && r.Index < other.Index)
 }
 
 // An Event is one change of status that an authority states.

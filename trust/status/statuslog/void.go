@@ -32,12 +32,12 @@ func (e *Entry) Settles(void *Entry) bool {
 }
 
 func (e *Entry) follows(void *Entry) bool {
-	return e.Recorded > void.Recorded || e.Recorded == void.Recorded && void.Ref.Before(e.Ref)
+	return e.Recorded > void.Recorded || (e.Recorded == void.Recorded && void.Ref.Before(e.Ref))
 }
 
 // hasLinkOf reports whether e names the licence that other names, if other names one.
 func (e *Entry) hasLinkOf(other *Entry) bool {
-	return other.Licence == nil || e.Licence != nil && *e.Licence == *other.Licence
+	return other.Licence == nil || (e.Licence != nil && *e.Licence == *other.Licence)
 }
 
 // Repeats reports whether e is the event of other again, at any position.
@@ -49,7 +49,7 @@ func (e *Entry) Repeats(other *Entry) bool {
 // Restates reports whether e follows the valid entry other, and has its end and its link. Then other leaves no doubt that e would not.
 func (e *Entry) Restates(other *Entry) bool {
 	return other.Status == StatusValid && e.Status == StatusValid && e.follows(other) && e.hasLinkOf(other) &&
-		(!other.Limits() || e.Expires == other.Expires && e.Settles(other))
+		(!other.Limits() || (e.Expires == other.Expires && e.Settles(other)))
 }
 
 // DropsEnd reports whether e is a valid correction that reverses a licence's end in history, and states none. Writers refuse it: it

@@ -151,7 +151,7 @@ func (q *Query) check() error {
 		return errors.New("query: want exactly one of status, anchor, receipt and credential")
 	case isCredential && !slices.Contains([]string{"HT1", "OFD", "PDF"}, q.Format):
 		return fmt.Errorf("query: format %q, want HT1, OFD or PDF", q.Format)
-	case !isCredential && (q.Format != "" || q.AcceptStale || s == nil && !q.ValidAt.IsZero()):
+	case !isCredential && (q.Format != "" || q.AcceptStale || (s == nil && !q.ValidAt.IsZero())):
 		return errors.New("query: format, acceptStale or validAt does not belong to this kind of query")
 	case s != nil && !exactlyOne(!s.Subject.IsZero(), s.Handle != "", s.Identifier != ""):
 		return errors.New("query.status: want exactly one of subject, handle and identifier")

@@ -130,7 +130,7 @@ func follow(ctx context.Context, upstream string, deltas *atomic.Int64) error {
 	if err == nil {
 		at, err = delta.ReadPointer(raw)
 	}
-	for err == nil || errors.Is(err, files.ErrMissing) && at != nil {
+	for err == nil || (errors.Is(err, files.ErrMissing) && at != nil) {
 		if _, err = source.Fetch(ctx, delta.DeltaName(at.Series, at.Base+1)); err == nil {
 			at.Base++
 			deltas.Add(1)

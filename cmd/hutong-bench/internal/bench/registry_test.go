@@ -44,7 +44,7 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 			}
 			next += uint64(p.events)
 		}
-		if next != uint64(c.total) || c.batches > 0 && all[c.batches-1].events != c.last {
+		if next != uint64(c.total) || (c.batches > 0 && all[c.batches-1].events != c.last) {
 			t.Errorf("plan(%+v) holds %d events", c, next)
 		}
 	}

@@ -123,7 +123,7 @@ func (w *writer) record(p *push) {
 // check compares a receipt with the push.
 func (p *push) check(r api.Receipt) error {
 	complete := r.Province == p.by.Province && r.Authority == p.by.Code && r.Number > 0 && r.Index > 0 && !r.Digest.IsZero()
-	if !complete || !p.by.Operated && (r.Number != p.number || r.Digest != p.digest) {
+	if !complete || (!p.by.Operated && (r.Number != p.number || r.Digest != p.digest)) {
 		return fmt.Errorf("%w: the receipt of batch %d of %s is %+v", errWrongResult, p.number, p.by.Code, r)
 	}
 	return nil
@@ -140,7 +140,7 @@ func pushBatch(ctx context.Context, c *client.Client, a *trusttest.Authority, si
 
 func retryable(err error) bool {
 	p, ok := errors.AsType[*client.ProblemError](err)
-	return ok && p.Status == 503 || errors.Is(err, io.EOF) // a node closes a spare connection that stays unused
+	return (ok && p.Status == 503) || errors.Is(err, io.EOF) // a node closes a spare connection that stays unused
 }
 
 // throughput writes total events to the leader and returns the acknowledged events per second. The senders run concurrently, each with

@@ -40,7 +40,7 @@ func (h *history) checkReads(e finalLog) (wrong []error) {
 		}
 		final, found := e.positions[r.handle]
 		want := found && final.position < r.size
-		if r.present != want || want && (r.position != final.position || r.times != 1) {
+		if r.present != want || (want && (r.position != final.position || r.times != 1)) {
 			wrong = append(wrong, fmt.Errorf("node %d with %d batches: event %s present %v, position %d, %d times; in the end present %v, position %d",
 				r.node+1, r.size, r.handle, r.present, r.position, r.times, found, final.position))
 		}

@@ -73,7 +73,7 @@ func (h *history) checkFinalLog(e finalLog) (wrong []error) {
 				continue
 			}
 			writes[w.handle] = true
-			if b.authority != w.authority || b.operator != w.operated() || !w.operated() && b.number != w.number {
+			if b.authority != w.authority || b.operator != w.operated() || (!w.operated() && b.number != w.number) {
 				wrong = append(wrong, fmt.Errorf("position %d contains number %d of %s, operator %v; write %x in it has number %d of %s",
 					position, b.number, b.authority, b.operator, w.handle[:4], w.number, w.authority))
 			}

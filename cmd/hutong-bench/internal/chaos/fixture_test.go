@@ -76,7 +76,7 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 	o.Cuts, o.FullDisk = may(t, "CUT THE NETWORK", tryLab), may(t, "FILL A DISK", tryMount)
 	slowDisks := may(t, "SLOW A DISK", tryTrace)
 	start := time.Now()
-	for runs := 0; *long > 0 && time.Since(start) < *long || *long == 0 && runs < shortRuns; runs++ {
+	for runs := 0; (*long > 0 && time.Since(start) < *long) || (*long == 0 && runs < shortRuns); runs++ {
 		dir, err := os.MkdirTemp("", "hutong-chaos-")
 		if err != nil {
 			t.Fatal(err)

@@ -75,7 +75,7 @@ func step(l *log, w write) (bool, *log) {
 		return again && w.number != 0, l // an operated write cannot be repeated
 	}
 	next := l.append(w.authority, w.handle)
-	if next.size != r.position+1 || next.number != r.number || w.number != 0 && w.number != r.number {
+	if next.size != r.position+1 || next.number != r.number || (w.number != 0 && w.number != r.number) {
 		return false, l
 	}
 	return true, next

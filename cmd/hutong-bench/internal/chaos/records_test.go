@@ -127,7 +127,7 @@ func (r *recordsTrial) retry(what string, try func(context.Context) error) {
 
 func (r *recordsTrial) moved(ctx context.Context) error {
 	for _, n := range r.Nodes() {
-		if s, err := n.Client.Records(ctx, r.operator); err != nil || s.Database && s.Bytes > 0 {
+		if s, err := n.Client.Records(ctx, r.operator); err != nil || (s.Database && s.Bytes > 0) {
 			return fmt.Errorf("%s: %+v, %v", n.Name, s, err)
 		}
 	}
@@ -191,13 +191,13 @@ func (r *recordsTrial) compare(gapsAllowed bool) {
 		var uses api.Uses
 		r.retry("the record "+c.handle, func(ctx context.Context) (err error) {
 			uses, err = r.Nodes()[i%nodes].Client.Uses(ctx, r.Provinces[code].Authorities[0].Token, api.UsesRequest{Handle: c.handle})
-			if err == nil && (len(uses.Missing) > 0 || len(uses.Uses) == 0 && !c.risky) {
+			if err == nil && (len(uses.Missing) > 0 || (len(uses.Uses) == 0 && !c.risky)) {
 				err = fmt.Errorf("the answer is %+v", uses)
 			}
 			return err
 		})
 		named := slices.ContainsFunc(uses.Gaps, func(g api.UseGap) bool { return g.From <= c.at && c.at <= g.Until })
-		if len(uses.Uses) > 1 || len(uses.Uses) == 0 && !named || len(uses.Gaps) > 0 && !gapsAllowed {
+		if len(uses.Uses) > 1 || (len(uses.Uses) == 0 && !named) || (len(uses.Gaps) > 0 && !gapsAllowed) {
 			r.t.Fatalf("check %d, %+v: the answer is %+v", i, c, uses)
 		}
 	}

@@ -184,7 +184,7 @@ func (h *machines) atTheWorkstation(args ...string) {
 	h.t.Helper()
 	h.until(func(err error) bool {
 		exit, ok := errors.AsType[*exec.ExitError](err)
-		return err == nil || ok && exit.ExitCode() == 2
+		return err == nil || (ok && exit.ExitCode() == 2)
 	}, 1, slices.Concat([]string{"province"}, args, []string{"--dir", "sh"})...)
 }
 

@@ -140,7 +140,7 @@ func (d *drill) settle() {
 			}
 			d.eventually(fmt.Sprintf("%s to catch up with paper %d", m.Name, i), func(ctx context.Context) error {
 				v, err := m.only.Verify(ctx, verdict.Request{Credential: p.text})
-				if err == nil && (i < d.next && !revoked(v) || i >= d.next && v.Result != verdict.Valid) {
+				if err == nil && ((i < d.next && !revoked(v)) || (i >= d.next && v.Result != verdict.Valid)) {
 					err = fmt.Errorf("%s %v", v.Result, v.Reasons)
 				}
 				return err
@@ -208,7 +208,7 @@ func ask(ctx context.Context, c *client.Client, p *paper) error {
 	before := p.stage.Load()
 	v, err := c.Verify(ctx, verdict.Request{Credential: p.text})
 	after := p.stage.Load()
-	if err != nil || v.Result == verdict.Valid && before != known || revoked(v) && after != inForce {
+	if err != nil || (v.Result == verdict.Valid && before != known) || (revoked(v) && after != inForce) {
 		return err
 	}
 	return fmt.Errorf("a paper in stage %d to %d is %s %v", before, after, v.Result, v.Reasons)

@@ -49,7 +49,7 @@ func TestRestoringResumes(t *testing.T) {
 	c.taken = c.taken[:1:1]
 	broken := errors.New("connection reset")
 	done, err := a.Push(revocation(4, now), now, func(signed []byte) error {
-		if batch, err := statuslog.ReadBatch(signed); err != nil || batch.Number == 3 && len(c.taken) == 2 {
+		if batch, err := statuslog.ReadBatch(signed); err != nil || (batch.Number == 3 && len(c.taken) == 2) {
 			return broken
 		}
 		return c.send(signed)

@@ -91,7 +91,7 @@ func (in *installation) admitData() error {
 	}
 	// The node itself reports a directory whose identity cannot be read.
 	id, err := datadir.ReadIdentity(store.Disk, in.DataDir)
-	if err == nil && (in.Mirror != (id.Node == "") || !in.Mirror && (id.Node != in.Node || id.Province != in.Province)) {
+	if err == nil && (in.Mirror != (id.Node == "") || (!in.Mirror && (id.Node != in.Node || id.Province != in.Province))) {
 		return trust.Refuse(trust.NotPinned, "the bundle is for %s, but %s has the data of another node; install the right bundle, or move the data away", in.Name, in.DataDir)
 	}
 	return nil
@@ -120,5 +120,5 @@ func (in *installation) admitDataHome() error {
 // occupied reports whether path is anything but absent or an empty directory.
 func occupied(path string) bool {
 	entries, err := os.ReadDir(path)
-	return len(entries) > 0 || err != nil && keydir.Exists(path)
+	return len(entries) > 0 || (err != nil && keydir.Exists(path))
 }

@@ -109,7 +109,7 @@ func isMalformed(err error) bool {
 func FuzzRead(f *testing.F) {
 	f.Add(trusttest.Must(signed(newKey()).Tar()))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		if b, err := Read(raw); err == nil && len(b.Files) != len(b.Digests)+1 || err != nil && !isMalformed(err) {
+		if b, err := Read(raw); (err == nil && len(b.Files) != len(b.Digests)+1) || (err != nil && !isMalformed(err)) {
 			t.Errorf("Read() = %+v, %v", b, err)
 		}
 	})

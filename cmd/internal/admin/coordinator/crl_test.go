@@ -61,7 +61,7 @@ func TestImportCRL(t *testing.T) {
 		{"empty", crlOf(root, now-6*hour), "", coordinator.CRLImport{Kept: 2}, last},
 	} {
 		done, err := c.ImportCRL(step.crl, now)
-		if codeOf(err) != step.refusal || step.refusal == "" && (err != nil || *done != step.done) {
+		if codeOf(err) != step.refusal || (step.refusal == "" && (err != nil || *done != step.done)) {
 			t.Fatalf("ImportCRL(%s) = %+v, %v, want %+v, %q", step.name, done, err, step.done, step.refusal)
 		}
 		if got := trusttest.Must(coordinator.Load(dir)).Draft.RevokedCertificates[0].Entries; !slices.Equal(got, step.want) {

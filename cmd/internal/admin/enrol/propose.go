@@ -133,7 +133,7 @@ func (x *proposal) add(r *Row, anyAuthority bool) []*certs.Certificate {
 		a := &x.p.List.Draft.Anchors[i]
 		role := a.HasRole(r.Roles[0]) || r.Roles[0] == list.RoleCA // a CA in any role links others
 		if role && bytes.Equal(a.Certificate, r.Certificate.Raw) && (anyAuthority || a.Authority == r.Authority) &&
-			(listed == nil || slices.ContainsFunc(r.Formats, a.AllowsFormat) && !slices.ContainsFunc(r.Formats, listed.AllowsFormat)) {
+			(listed == nil || (slices.ContainsFunc(r.Formats, a.AllowsFormat) && !slices.ContainsFunc(r.Formats, listed.AllowsFormat))) {
 			listed = a
 		}
 	}

@@ -229,7 +229,7 @@ func (s *Survey) add(x *sample) {
 // that certifies no code.
 func sameOwner(a, b *certs.Certificate) bool {
 	code := review.OwnerOf(a).Code
-	return a.CommonName() != "" && a.CommonName() == b.CommonName() || code != "" && code == review.OwnerOf(b).Code
+	return (a.CommonName() != "" && a.CommonName() == b.CommonName()) || (code != "" && code == review.OwnerOf(b).Code)
 }
 
 // sight counts x for the row of c in a role. If claimed is no credit code, the authority is the one that c names.
@@ -251,7 +251,7 @@ func (s *Survey) sight(x *sample, c *certs.Certificate, role list.Role, claimed 
 	seen.claimed = seen.claimed || review.IsCreditCode(claimed)
 	seen.formats[x.Format] = true
 	seen.last = max(seen.last, x.Issued)
-	if seen.first.IsZero() || !x.Issued.IsZero() && x.Issued < seen.first {
+	if seen.first.IsZero() || (!x.Issued.IsZero() && x.Issued < seen.first) {
 		seen.first = x.Issued
 	}
 	return key, seen

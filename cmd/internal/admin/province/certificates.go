@@ -168,7 +168,7 @@ func (c *issuer) certifyHTTPS(m machine, renew bool) error {
 	var public *ecdsa.PublicKey
 	if old, err := keydir.Parse(file, clustertls.Parse); err == nil && keydir.Exists(keyFile) {
 		own, ok := old[0].PublicKey.(*ecdsa.PublicKey)
-		if !ok || !clustertls.IsServerOf(c.p.Code, old[0]) || !renew && covers(old[0], hosts) {
+		if !ok || !clustertls.IsServerOf(c.p.Code, old[0]) || (!renew && covers(old[0], hosts)) {
 			return nil
 		}
 		public = own
@@ -243,7 +243,7 @@ func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, r
 		open = c.federation
 	}
 	ca, err := open()
-	if err != nil || whole && old.Sign.Issuer() != ca.Certificate.Subject() {
+	if err != nil || (whole && old.Sign.Issuer() != ca.Certificate.Subject()) {
 		return err
 	}
 	if whole { // the keys may have a passphrase of their own

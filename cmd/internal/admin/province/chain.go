@@ -143,7 +143,7 @@ func (l *TrustList) CRLAddresses(c *certs.Certificate) []string {
 func (l *TrustList) splitCRLAddresses(c *certs.Certificate) (usable []string, omitted []phrase.Text) {
 	underRoot := slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool { return root.Subject() == c.Issuer() })
 	single := !c.CA && slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool { return root.Digest() == c.Digest() })
-	if c.CA && underRoot || single {
+	if (c.CA && underRoot) || single {
 		return nil, nil
 	}
 	for _, address := range c.CRLAddresses() {

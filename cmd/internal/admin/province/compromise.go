@@ -9,7 +9,7 @@ import (
 // compromise, or if the province has published a list since its next epoch began.
 func (l *TrustList) Pinned() trust.Digest {
 	entry := l.enrollment.Entry()
-	if entry == nil || entry.Compromised == nil || l.Last() != nil && l.Last().Epoch > entry.Compromised.Head.Epoch {
+	if entry == nil || entry.Compromised == nil || (l.Last() != nil && l.Last().Epoch > entry.Compromised.Head.Epoch) {
 		return trust.Digest{}
 	}
 	return entry.Compromised.TrustList

@@ -155,14 +155,14 @@ func (p *Province) writeFirstProfile(protector keyfile.Protector) error {
 // alone, because the operator has then written it.
 func (p *Province) updateProfile(next *State) error {
 	own, err := profile.Read(p.path(profile.File))
-	if errors.Is(err, fs.ErrNotExist) || err == nil && !slices.Equal(own.Nodes, p.URLs()) {
+	if errors.Is(err, fs.ErrNotExist) || (err == nil && !slices.Equal(own.Nodes, p.URLs())) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 	ca, err := next.serverCA(p.dir)
-	if err != nil || own.CA == ca && slices.Equal(own.Nodes, next.URLs()) {
+	if err != nil || (own.CA == ca && slices.Equal(own.Nodes, next.URLs())) {
 		return err
 	}
 	own.CA, own.Nodes = ca, next.URLs()

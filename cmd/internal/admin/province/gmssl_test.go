@@ -163,7 +163,7 @@ func gmsslRules(der []byte, encrypts bool) error {
 		rule(has(certificates) && !has(signature) && !has(commitment), "the key usage does not fit a CA")
 		rule(constraints.PathLen == 0 || tbs.Issuer.String() == tbs.Subject.String(), "an intermediate CA needs the path length 0")
 	} else {
-		rule(!has(certificates) && !has(crls) && (encrypts && has(encipherment) || !encrypts && has(signature)), "the key usage does not fit its place")
+		rule(!has(certificates) && !has(crls) && ((encrypts && has(encipherment)) || (!encrypts && has(signature))), "the key usage does not fit its place")
 	}
 	return errors.Join(broken...)
 }

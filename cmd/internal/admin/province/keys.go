@@ -60,7 +60,7 @@ func (p *Province) ChangeKeys(c KeyChange, protector keyfile.Protector) (*KeyCha
 	if c.Add && c.Role == national.RoleList {
 		count++
 	}
-	if len(r.HeadKeys) == 0 && !c.Add || r.ListThreshold < 1 || r.ListThreshold > count || count > 9 || len(r.HeadKeys) > 9 {
+	if (len(r.HeadKeys) == 0 && !c.Add) || r.ListThreshold < 1 || r.ListThreshold > count || count > 9 || len(r.HeadKeys) > 9 {
 		return nil, trust.Refuse(trust.Contradiction, "threshold %d of %d list keys and %d head keys, want a threshold that they can reach, at least one of each and at most 9", r.ListThreshold, count, len(r.HeadKeys))
 	}
 	if err := p.checkListStaysValid(c, &r); err != nil {
@@ -88,7 +88,7 @@ func (p *Province) ChangeKeys(c KeyChange, protector keyfile.Protector) (*KeyCha
 // checkListStaysValid rejects keys that would invalidate the published trust list. None of the province's credentials could be verified
 // until the next list had reached every node.
 func (p *Province) checkListStaysValid(c KeyChange, r *Request) error {
-	if p.List.Last() == nil || c.Stolen || c.Role != national.RoleList && c.ListThreshold == 0 {
+	if p.List.Last() == nil || c.Stolen || (c.Role != national.RoleList && c.ListThreshold == 0) {
 		return nil
 	}
 	if err := p.List.Last().CheckKeys(&national.Province{Code: p.Code, ListKeys: r.ListKeys, ListThreshold: r.ListThreshold}); err != nil {

@@ -190,7 +190,7 @@ func (p *Province) needed(k Key) bool {
 		listed := p.List.Draft.OperatorStatusKeys
 		return listed[len(listed)-1].Key.ID() == k.ID
 	}
-	return k.ID == p.newest(k.Kind, k.Mirror).ID || k.Kind != AuditKey && keydir.Exists(p.path(k.File))
+	return k.ID == p.newest(k.Kind, k.Mirror).ID || (k.Kind != AuditKey && keydir.Exists(p.path(k.File)))
 }
 
 func (k Key) among(keys ...[]national.Key) bool {

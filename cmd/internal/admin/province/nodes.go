@@ -46,7 +46,7 @@ const BasePort = 7100
 // base (Raft), base + 100 (federation) and base + 1000 (HTTP). If it shares its host, or n goes with a single host, node i adds i to each.
 func Layout(hosts []string, base, n int) ([]Addresses, error) {
 	numbered := n > 0 && len(hosts) == 1
-	if n = cmp.Or(n, len(hosts)); n < 1 || len(hosts) != 1 && len(hosts) != n {
+	if n = cmp.Or(n, len(hosts)); n < 1 || (len(hosts) != 1 && len(hosts) != n) {
 		return nil, fmt.Errorf("laying out nodes: %d hosts for %d nodes, want one for all or one for each", len(hosts), n)
 	}
 	if base < 1 || base+1000+n > 65535 {

@@ -131,7 +131,7 @@ func TestRemoveNode(t *testing.T) {
 	}
 	for i, test := range []struct{ id, want string }{{p.State.Nodes[0].ID, ""}, {p.State.Nodes[2].ID, ""}, {p.State.Nodes[3].ID, "only node"}, {"310000-9", "no node"}} {
 		_, err := p.RemoveNode(test.id, protector)
-		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
+		if (test.want == "" && err != nil) || (test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want))) {
 			t.Errorf("%d: RemoveNode(%s) = %v, want an error with %q", i, test.id, err, test.want)
 		}
 	}

@@ -115,7 +115,7 @@ func (p *Province) Pack(protector keyfile.Protector, now time.Time, again func(n
 		if err != nil {
 			return nil, err
 		}
-		if c.old == nil || c.old.Source != c.Source || again != nil && again(m.name) {
+		if c.old == nil || c.old.Source != c.Source || (again != nil && again(m.name)) {
 			due = append(due, c)
 		}
 	}

@@ -70,6 +70,6 @@ func (p *Province) replacesPinned(d *national.Document) bool {
 	case held == nil || held.Digest != p.Pin:
 		return false
 	default:
-		return d.Sequence == held.Sequence || d.Sequence == held.Sequence+1 && d.Previous != held.Digest
+		return d.Sequence == held.Sequence || (d.Sequence == held.Sequence+1 && d.Previous != held.Digest)
 	}
 }

@@ -98,7 +98,7 @@ func (file *publicationFile) parse() (f *Publication, ok bool) {
 	}
 	entry, listed := f.National.Province(f.Province)
 	return f, listed && (f.List == nil || f.List.CheckSigned(entry) == nil) &&
-		(f.Signing == nil || f.Signing.Province == f.Province && f.Signing.CheckFollows(f.List) == nil)
+		(f.Signing == nil || (f.Signing.Province == f.Province && f.Signing.CheckFollows(f.List) == nil))
 }
 
 // Quorum returns the keys that must sign the list.

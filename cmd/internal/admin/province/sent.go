@@ -66,13 +66,13 @@ func (l *TrustList) Behind(d *list.Document) bool {
 		return own.Digest != d.Digest
 	}
 	last := l.Last()
-	return last == nil || d.Epoch > last.Epoch || d.Epoch == last.Epoch && d.Number >= last.Number
+	return last == nil || d.Epoch > last.Epoch || (d.Epoch == last.Epoch && d.Number >= last.Number)
 }
 
 // knows reports whether this directory began the list d, and d is the last published list or a later one.
 func (l *TrustList) knows(d *list.Document) bool {
 	pending, _ := l.BeingSigned()
-	return l.wasSent(d) || l.Last() != nil && l.Last().Digest == d.Digest || pending != nil && pending.Digest == d.Digest
+	return l.wasSent(d) || (l.Last() != nil && l.Last().Digest == d.Digest) || (pending != nil && pending.Digest == d.Digest)
 }
 
 // Confirmed records that a node has d, which may be nil. It does nothing unless this directory began d and d has its signatures.
@@ -87,7 +87,7 @@ func (l *TrustList) Confirmed(d *list.Document) error {
 		}
 	}
 	return l.saveSent(slices.DeleteFunc(slices.Clone(l.sent.Lists), func(s sentList) bool {
-		return s.Epoch < d.Epoch || s.Epoch == d.Epoch && s.Number <= d.Number
+		return s.Epoch < d.Epoch || (s.Epoch == d.Epoch && s.Number <= d.Number)
 	}))
 }
 

@@ -67,7 +67,7 @@ func TestBorrowedNames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := trusttest.English(preview.Warnings); len(got) != want || want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)") {
+		if got := trusttest.English(preview.Warnings); len(got) != want || (want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)")) {
 			t.Errorf("Preview() with an authority named %s has borrowed names %q, want %d", name, got, want)
 		}
 	}

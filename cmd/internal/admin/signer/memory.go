@@ -158,7 +158,7 @@ func Note(keyFile string, signed []byte, discarded Discarded) error {
 	}
 	for _, e := range m.signed {
 		switch {
-		case e.Sequence != d.Sequence || !e.sent && discarded.has(e.Digest):
+		case e.Sequence != d.Sequence || (!e.sent && discarded.has(e.Digest)):
 		case e.Digest == d.Digest:
 			return nil
 		case !e.sent:

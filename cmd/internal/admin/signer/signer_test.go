@@ -92,7 +92,7 @@ func (c *country) sign(who int, n node, d *national.Document) error {
 
 func (c *country) want(code trust.RefusalCode, err error) {
 	c.t.Helper()
-	if r, refused := trust.AsRefusal(err); code == "" && err != nil || code != "" && (!refused || r.Code != code) {
+	if r, refused := trust.AsRefusal(err); (code == "" && err != nil) || (code != "" && (!refused || r.Code != code)) {
 		c.t.Fatalf("got %v, want the refusal %q", err, code)
 	}
 }

@@ -115,7 +115,7 @@ func newestPublished(dir string) (epoch, number uint64, err error) {
 		if m := publishedName.FindStringSubmatch(e.Name()); m != nil {
 			s, _ := strconv.ParseUint(m[1], 10, 64) // 0 if the name has no epoch
 			n, _ := strconv.ParseUint(m[2], 10, 64)
-			if s > epoch || s == epoch && n > number {
+			if s > epoch || (s == epoch && n > number) {
 				epoch, number = s, n
 			}
 		}
@@ -344,7 +344,7 @@ func (l *Lifecycle[D]) Restore(d *D) error {
 		if err != nil {
 			return err
 		}
-		if epoch < h.Epoch || epoch == h.Epoch && number <= h.Number {
+		if epoch < h.Epoch || (epoch == h.Epoch && number <= h.Number) {
 			break
 		}
 		later := publishedFile(l.dir, epoch, number)

@@ -53,7 +53,7 @@ func FuzzSummarize(f *testing.F) {
 			return
 		}
 		for _, g := range s.Groups {
-			if max(g.Own, g.Mutual) > g.Connections || g.Connections > s.Packets || g.Protocol == TLCP && g.Version != "0x0101" {
+			if max(g.Own, g.Mutual) > g.Connections || g.Connections > s.Packets || (g.Protocol == TLCP && g.Version != "0x0101") {
 				t.Errorf("summarize(%q) has %+v", text, g)
 			}
 		}

@@ -95,7 +95,7 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 // readOwn parses a credential. If owner is not nil, it rejects the credential of another authority.
 func readOwn(owner *authority.Authority, text string) (*credential.Credential, error) {
 	read, err := formats.Read(text, nil)
-	if err == nil && owner != nil && (read.Province != "" && read.Province != owner.Province || read.Authority != owner.Authority) {
+	if err == nil && owner != nil && ((read.Province != "" && read.Province != owner.Province) || read.Authority != owner.Authority) {
 		return nil, trust.Refuse(trust.UnknownAuthority, "the credential belongs to authority %s in %s, but you act for %s in %s; only the issuer may change a status",
 			read.Authority, read.Province, owner.Authority, owner.Province)
 	}

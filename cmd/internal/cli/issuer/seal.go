@@ -123,7 +123,9 @@ func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) 
 	if err != nil {
 		return seal, err
 	}
-	chosen := slices.DeleteFunc(slices.Clone(all), func(s credential.Seal) bool { return f.id != "" && s.ID != f.id || f.name != "" && s.Name != f.name })
+	chosen := slices.DeleteFunc(slices.Clone(all), func(s credential.Seal) bool {
+		return (f.id != "" && s.ID != f.id) || (f.name != "" && s.Name != f.name)
+	})
 	if len(chosen) == 0 || slices.ContainsFunc(chosen, func(s credential.Seal) bool { return s.Subject != chosen[0].Subject }) {
 		for _, s := range all {
 			cli.Stderr(c).Printf("seal %q, esID %q\n", s.Name, s.ID)

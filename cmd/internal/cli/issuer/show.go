@@ -91,7 +91,7 @@ func (out showOutput) print(w i18n.Printer) {
 	w.Printf("authority %s in province %s\n", strings.TrimSpace(out.Authority+" "+out.Name), out.Province)
 	if k := out.Keys; k != nil {
 		w.Printf("key directory %s: id %s, status key %s, last signed batch %d, request digest\n  %s\n", k.Dir, k.ID, k.StatusKey, k.LastBatch, k.Request)
-		if k.Unsent || out.Node != nil && out.Node.LastBatch < k.LastBatch {
+		if k.Unsent || (out.Node != nil && out.Node.LastBatch < k.LastBatch) {
 			w.Printf("The log may lack changes of this directory; run `hutong issuer resend`.\n")
 		}
 	}

@@ -81,7 +81,7 @@ func parseWords(pairs []string) (map[string]statuslog.Status, error) {
 	for _, pair := range pairs {
 		word, name, _ := strings.Cut(pair, "=")
 		status, err := statuslog.ParseStatus(strings.TrimSpace(name))
-		if word = strings.TrimSpace(word); err != nil || all[word] != 0 && all[word] != status {
+		if word = strings.TrimSpace(word); err != nil || (all[word] != 0 && all[word] != status) {
 			return nil, fmt.Errorf("--map %.40q: want each word once, with a status such as valid, suspended, lapsed or revoked", pair)
 		}
 		all[word] = status

@@ -38,7 +38,7 @@ func errArguments(c *cobra.Command) error {
 
 // check runs a, unless the number of arguments is wrong or a flag belongs to another action.
 func (a action) check(c *cobra.Command, args []string) (err error) {
-	if len(args) < a.least || a.most >= 0 && len(args) > a.most {
+	if len(args) < a.least || (a.most >= 0 && len(args) > a.most) {
 		return errArguments(c)
 	}
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {

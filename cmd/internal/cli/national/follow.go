@@ -35,7 +35,7 @@ func (w *workspace) catchUp() error {
 		if last != nil {
 			members = withAddresses(last.Provinces, members)
 		}
-		if err := w.chooseNode(members); err != nil || w.probed && w.node == asked {
+		if err := w.chooseNode(members); err != nil || (w.probed && w.node == asked) {
 			return err
 		}
 		w.probed, w.inForce, w.failure = false, nil, nil
@@ -49,7 +49,7 @@ func (w *workspace) catchUp() error {
 // follow records in the coordinator's directory what the node has seen: newer lists, and signatures on the next one. It notes a failure
 // instead of returning it, because no node must be able to stop the coordinator's work.
 func (w *workspace) follow() {
-	if !w.probe() || w.inForce == nil || w.f.Last() != nil && w.inForce.Sequence < w.f.Last().Sequence {
+	if !w.probe() || w.inForce == nil || (w.f.Last() != nil && w.inForce.Sequence < w.f.Last().Sequence) {
 		return
 	}
 	if w.failure = w.fetch(w.f, w.source()); w.failure == nil {

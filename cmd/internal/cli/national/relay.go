@@ -54,7 +54,7 @@ func (r *relay) signsAtOnce() bool { return r.flags.Key != "" || !coordinator.Is
 
 // isDiscarded implements signer.Discarded.
 func (r *relay) isDiscarded(digest trust.Digest) bool {
-	return r.discarded || r.f != nil && r.f.Discarded(digest)
+	return r.discarded || (r.f != nil && r.f.Discarded(digest))
 }
 
 // run calls action with the signer's session.
@@ -101,7 +101,7 @@ type ownDraft struct {
 
 // start signs a list that the node may not have yet.
 func (r *relay) start(s *signer.Session, d *national.Document, own *ownDraft) error {
-	if others := s.Rivals(d); !r.rival && (len(others) > 0 && s.Find(d.Digest) == nil || slices.ContainsFunc(others, (*draft.Draft).Emergency)) {
+	if others := s.Rivals(d); !r.rival && ((len(others) > 0 && s.Find(d.Digest) == nil) || slices.ContainsFunc(others, (*draft.Draft).Emergency)) {
 		r.describe(others)
 		return trust.Refuse(trust.Contradiction, "this list would void another one that waits; complete that first, with --digest and no FILE, or add --rival")
 	}

@@ -210,7 +210,7 @@ and signs nothing until it has fetched its published data from the other provinc
 func readMembers(texts []string) (members []consensus.Member, err error) {
 	for _, text := range texts {
 		id, address, named := strings.Cut(text, "=")
-		if id == "" || named && address == "" {
+		if id == "" || (named && address == "") {
 			return nil, fmt.Errorf("--members %.100q, want ID=HOST:PORT or ID", text)
 		}
 		if named {
@@ -225,7 +225,7 @@ func readMembers(texts []string) (members []consensus.Member, err error) {
 
 // openBackup refuses a pipe before it opens it, which could wait for a writer.
 func openBackup(path string) (*os.File, error) {
-	if info, err := os.Stat(path); path == "-" || err == nil && !info.Mode().IsRegular() {
+	if info, err := os.Stat(path); path == "-" || (err == nil && !info.Mode().IsRegular()) {
 		return nil, fmt.Errorf("a restore reads the backup twice, so %s must be a file and no pipe; save the backup into a file and name that", path)
 	}
 	file, err := os.Open(path)

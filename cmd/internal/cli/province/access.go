@@ -75,7 +75,7 @@ func provinceAccessAdd() *cobra.Command {
 		}
 		deliver := func(_ access.Principal, token string) error {
 			switch taken := *file == "" && p.ProfileInUse(out.Profile); {
-			case *file == "-" || taken && token == "": // a person's certificate needs no second profile
+			case *file == "-" || (taken && token == ""): // a person's certificate needs no second profile
 				out.Profile, out.Token = "", token
 				return nil
 			case taken:

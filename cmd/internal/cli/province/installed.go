@@ -49,12 +49,12 @@ func (b *publication) checkInstalled(d *list.Document) error {
 // installWarnings tells the signer of d which bundles the nodes need.
 func (b *publication) installWarnings(last, d *list.Document) (all []phrase.Text) {
 	keys, unknown := newKeys(last, d), b.nodes == nil || len(b.nodes.reached()) < len(b.nodes.all)
-	if len(keys) > 0 && (unknown && last != nil || b.nodes.lacking(keys...) != "") {
+	if len(keys) > 0 && ((unknown && last != nil) || b.nodes.lacking(keys...) != "") {
 		all = append(all, phrase.New("the subject or encryption key is new; a node without its bundle cannot judge by identifier, or answer other provinces"))
 	}
 	if n := len(d.OperatorStatusKeys); n > 0 {
 		newest := trust.Digest(d.OperatorStatusKeys[n-1].Key.ID())
-		if unknown && last != nil && len(last.OperatorStatusKeys) < n || b.nodes.lacking(newest) != "" {
+		if (unknown && last != nil && len(last.OperatorStatusKeys) < n) || b.nodes.lacking(newest) != "" {
 			all = append(all, phrase.New("the operator key is new; install the bundles right after this, because the cluster cannot sign for authorities once the old key is closed"))
 		}
 	}

@@ -51,7 +51,7 @@ func clusterFlags(c *cobra.Command) clusterCall {
 			}
 			defer n.Close()
 			current, err := n.Members(c.Context(), token)
-			if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Status < http.StatusInternalServerError || c.Context().Err() != nil {
+			if problem, ok := errors.AsType[*client.ProblemError](err); (ok && problem.Status < http.StatusInternalServerError) || c.Context().Err() != nil {
 				return err
 			}
 			if err != nil {

@@ -125,7 +125,7 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 // addNode returns the node that args name, and creates it unless an earlier command has.
 func addNode(c *cobra.Command, p *province.Province, protector keyfile.Protector, args []string, wish province.Addresses, base int) (province.Node, error) {
 	n, added, err := p.Added(args[0], base)
-	if len(args) == 2 && (!added || args[1] != n.Member()) || c.Flags().Changed("region") || c.Flags().Changed("subject-keys") {
+	if (len(args) == 2 && (!added || args[1] != n.Member())) || c.Flags().Changed("region") || c.Flags().Changed("subject-keys") {
 		return n, errors.New("a node needs only its host; for a mirror, add --mirror")
 	}
 	if err != nil || added {

@@ -152,7 +152,7 @@ func place(c *cobra.Command, p *province.Province) (err error) {
 		}
 	}
 	var hosts []string
-	if f.Changed("cluster-host") || where.Kubernetes == "" && p.Placement.Kubernetes != "" {
+	if f.Changed("cluster-host") || (where.Kubernetes == "" && p.Placement.Kubernetes != "") {
 		given, _ := f.GetStringSlice("cluster-host")
 		hosts, where.Kubernetes = append([]string{}, given...), ""
 	}

@@ -111,8 +111,8 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 	// A node may reject the request because the removal of the caller's own token has reached it first. Its state then confirms it.
 	if len(r.stamps) > 0 {
 		nodes.until(pollInterval, func() bool {
-			return nodes.survey() != nil || !slices.ContainsFunc(nodes.reached(), func(t *target) bool { return !r.confirmedBy(t) }) &&
-				!slices.ContainsFunc(nodes.peers(), func(p api.SettingsPeer) bool { return !p.Mirror && !p.LastContact.IsZero() && !r.has(p.Has) })
+			return nodes.survey() != nil || (!slices.ContainsFunc(nodes.reached(), func(t *target) bool { return !r.confirmedBy(t) }) &&
+				!slices.ContainsFunc(nodes.peers(), func(p api.SettingsPeer) bool { return !p.Mirror && !p.LastContact.IsZero() && !r.has(p.Has) }))
 		})
 	}
 	r.compare(nodes, p != nil)
@@ -124,7 +124,7 @@ func (r *removal) has(stamp api.SettingsStamp) bool { return slices.ContainsFunc
 // confirmedBy reports whether t refuses the entries. That includes a node that never had them.
 func (r *removal) confirmedBy(t *target) bool {
 	problem, _ := errors.AsType[*client.ProblemError](t.refusal)
-	return t.err == nil && (t.refusal == nil || problem != nil && problem.Status == http.StatusNotFound || r.has(t.settings().InForce))
+	return t.err == nil && (t.refusal == nil || (problem != nil && problem.Status == http.StatusNotFound) || r.has(t.settings().InForce))
 }
 
 func (r *removal) compare(nodes *targets, inDir bool) {

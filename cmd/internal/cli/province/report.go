@@ -100,9 +100,9 @@ func (s *targets) peers() (all []api.SettingsPeer) {
 // settle waits until the nodes have d. It does not wait for mirrors, which fetch the settings with their next report.
 func (s *targets) settle(d documents) {
 	s.until(pollInterval, func() bool {
-		return s.survey() != nil || !slices.ContainsFunc(s.reached(), func(t *target) bool {
-			return !d.hasList(s, t) || d.settings != nil && t.refusal == nil && !t.settings().Replicated
-		}) && !slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool { return !p.Mirror && !p.LastContact.IsZero() && !d.hasSettings(p.Has) })
+		return s.survey() != nil || (!slices.ContainsFunc(s.reached(), func(t *target) bool {
+			return !d.hasList(s, t) || (d.settings != nil && t.refusal == nil && !t.settings().Replicated)
+		}) && !slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool { return !p.Mirror && !p.LastContact.IsZero() && !d.hasSettings(p.Has) }))
 	})
 }
 
@@ -113,7 +113,7 @@ func (r *report) compare(s *targets, d documents) {
 		n := nodeReport{Node: t.address, List: s.own(t).List, Settings: has.Number, Taken: t.err == nil && d.hasList(s, t) && d.hasSettings(has)}
 		n.text = phrase.New("has trust list %d and province settings %d", n.List, n.Settings)
 		switch {
-		case t.err != nil || t.refusal != nil && !d.hasSettings(has):
+		case t.err != nil || (t.refusal != nil && !d.hasSettings(has)):
 			err := cmp.Or(t.err, t.refusal)
 			n.Error, n.text = err.Error(), phrase.New("did not confirm")
 			r.lacks(cli.ExitCode(err), "%s: %s; then run `hutong province publish` again", t.address, explain(err))

@@ -113,7 +113,7 @@ func (s *setter) check(t topic, names []string) error {
 			return fmt.Errorf("--%s does not belong to %s; --help lists what does", name, t.name)
 		case given && s.off && name != "type":
 			return fmt.Errorf("--%s and --off contradict each other; omit one", name)
-		case !given && (own && name == "type" || !s.off && slices.Contains(t.required, name)):
+		case !given && ((own && name == "type") || (!s.off && slices.Contains(t.required, name))):
 			return fmt.Errorf("%s needs --%s; --help shows an example", t.name, name)
 		}
 	}

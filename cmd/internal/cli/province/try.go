@@ -182,7 +182,7 @@ func printAlike(w i18n.Printer, groups []dryrun.Group, all bool) {
 		}
 	}
 	// A sample that a list has failed may be a forgery, so the signer sees every authority for which one starts to pass.
-	all = all || first.Change == dryrun.StopsPassing || first.Change == dryrun.StartsPassing && !slices.Contains(first.Reasons, verdict.TrustListUnavailable.Reason())
+	all = all || first.Change == dryrun.StopsPassing || (first.Change == dryrun.StartsPassing && !slices.Contains(first.Reasons, verdict.TrustListUnavailable.Reason()))
 	for i, g := range groups {
 		if i == fewGroups && !all {
 			rest := 0

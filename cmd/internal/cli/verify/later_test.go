@@ -44,7 +44,7 @@ func TestLaterNode(t *testing.T) {
 		for _, args := range [][]string{{c.code}, {"--batch", "-"}} {
 			var out bytes.Buffer
 			exit := clitest.Run(Command(), append([]string{"verify", "--node", later.URL}, args...), strings.NewReader(c.code+"\n"), &out, &out)
-			if exit != c.exit || !strings.Contains(strings.ToUpper(out.String()), strings.ToUpper(c.shown)) || c.exit != cli.ExitDone && strings.Contains(out.String(), "VALID") {
+			if exit != c.exit || !strings.Contains(strings.ToUpper(out.String()), strings.ToUpper(c.shown)) || (c.exit != cli.ExitDone && strings.Contains(out.String(), "VALID")) {
 				t.Errorf("verify %.9s with %v: exit code %d, want %d and %s:\n%s", args[0], c.values, exit, c.exit, c.shown, &out)
 			}
 		}

@@ -180,7 +180,7 @@ func emitAnswer(c *cobra.Command, a api.Answer) error {
 		return cli.ResultError(cli.ExitCouldNotRun)
 	case a.Outcome == query.NotAllowed || a.Match == query.Different || query.NotInForce(a.Status):
 		return cli.ResultError(cli.ExitRefused)
-	case a.Outcome != query.Answered || a.Status != "" && a.Status != query.Active || a.Match != "" && a.Match != query.Same:
+	case a.Outcome != query.Answered || (a.Status != "" && a.Status != query.Active) || (a.Match != "" && a.Match != query.Same):
 		return cli.ResultError(cli.ExitIndeterminate)
 	}
 	return nil

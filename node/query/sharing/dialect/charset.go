@@ -26,7 +26,7 @@ func CharsetOf(h http.Header) string {
 func (r *Reader) Decode(b []byte) string {
 	encoding, declared := charset.Named(r.Charset)
 	text, ok := encoding.Decode(b)
-	if !ok || !declared && charset.Guess(b) != charset.UTF8 {
+	if !ok || (!declared && charset.Guess(b) != charset.UTF8) {
 		r.Note("wrong-charset", true)
 		r.fail(errCharset)
 		text, _ = charset.Decode(b)

@@ -119,9 +119,9 @@ func Compare(field, stated, stored string) query.Match {
 		return names.CompareNumbers(stated, stored)
 	case strings.HasSuffix(field, "Name") || strings.HasSuffix(field, "姓名"):
 		return names.Compare(stated, stored)
-	case stored == "" || field != Identifier && names.Masked(stored):
+	case stored == "" || (field != Identifier && names.Masked(stored)):
 		return query.CannotTell
-	case stated == stored || strings.HasSuffix(field, "Date") && sameDay(stated, stored):
+	case stated == stored || (strings.HasSuffix(field, "Date") && sameDay(stated, stored)):
 		return query.Same
 	}
 	return query.Different

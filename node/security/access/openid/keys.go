@@ -82,8 +82,8 @@ func keyFor(header jose.Header, entry []byte) any {
 		N         string `json:"n,omitempty"`
 		E         string `json:"e,omitempty"`
 	}
-	if json.Unmarshal(entry, &k) != nil || header.KeyID != "" && k.ID != header.KeyID ||
-		k.Use != "" && k.Use != "sig" || k.Algorithm != "" && k.Algorithm != header.Algorithm {
+	if json.Unmarshal(entry, &k) != nil || (header.KeyID != "" && k.ID != header.KeyID) ||
+		(k.Use != "" && k.Use != "sig") || (k.Algorithm != "" && k.Algorithm != header.Algorithm) {
 		return nil
 	}
 	var key jose.JSONWebKey

@@ -60,7 +60,7 @@ func TestCheckUser(t *testing.T) {
 		{filepath.Join(others, "a", "b"), true},
 	} {
 		err := keydir.CheckUser(test.dir)
-		if (err != nil) != test.refused || err != nil && !strings.Contains(err.Error(), "runuser -u 54321 --") {
+		if (err != nil) != test.refused || (err != nil && !strings.Contains(err.Error(), "runuser -u 54321 --")) {
 			t.Errorf("CheckUser(%s) = %v, want refused: %v", test.dir, err, test.refused)
 		}
 	}

@@ -51,7 +51,7 @@ func mysqlTLS(u *url.URL) (*tls.Config, error) {
 	options.Del("sslmode")
 	options.Del("sslrootcert")
 	switch {
-	case len(options) > 0 || mode != "disable" && mode != "verify-full":
+	case len(options) > 0 || (mode != "disable" && mode != "verify-full"):
 		return nil, errors.New("the database address: MySQL takes only sslmode=verify-full or disable, and sslrootcert")
 	case mode == "disable":
 		return nil, nil

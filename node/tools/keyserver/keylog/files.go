@@ -82,7 +82,7 @@ func (c *Config) read(name string, x *extent) ([]line, error) {
 	}
 	lines := c.decode(name, data)
 	for _, l := range lines {
-		if x == nil && l.end == int64(len(data)) || x != nil && l.end == x.Size && l.check == x.Check {
+		if (x == nil && l.end == int64(len(data))) || (x != nil && l.end == x.Size && l.check == x.Check) {
 			return lines, nil
 		}
 	}

@@ -202,7 +202,7 @@ func (l *Log) fail(err error) error {
 func (l *Log) sync(until extent) error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
-	if l.synced.Last > until.Last || l.synced.Last == until.Last && l.synced.Size >= until.Size {
+	if l.synced.Last > until.Last || (l.synced.Last == until.Last && l.synced.Size >= until.Size) {
 		return nil
 	}
 	l.mu.Lock()

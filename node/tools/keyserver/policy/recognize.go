@@ -62,7 +62,7 @@ func envelope(message []byte) (kind string, payload []byte) {
 func keyProof(message []byte) string {
 	for _, role := range []national.Role{national.RoleNational, national.RoleList, national.RoleHead} {
 		code, found := bytes.CutPrefix(message, national.KeyProofMessage(role, ""))
-		if found && (role == national.RoleNational && len(code) == 0 || role != national.RoleNational && trust.Province(code).Valid()) {
+		if found && ((role == national.RoleNational && len(code) == 0) || (role != national.RoleNational && trust.Province(code).Valid())) {
 			return "key-proof-" + string(role)
 		}
 	}

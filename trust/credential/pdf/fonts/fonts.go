@@ -140,7 +140,7 @@ func load(face *sfnt.Font, r rune, size fixed.Int26_6) (shape, bool) {
 		return shape{}, false
 	}
 	outline, err := face.LoadGlyph(&b, index, size, nil)
-	if err != nil || len(outline) == 0 && !unicode.IsSpace(r) {
+	if err != nil || (len(outline) == 0 && !unicode.IsSpace(r)) {
 		return shape{}, false
 	}
 	return shape{outline, int(advance)}, true

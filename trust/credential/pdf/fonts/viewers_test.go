@@ -117,7 +117,7 @@ func TestViewers(t *testing.T) {
 			want := reference(t, row.file, row.member, []rune(row.text))
 			for i, r := range text {
 				ink, wrong := compare(got, want, i)
-				if ink < size || r != absent && wrong > ink/10 {
+				if ink < size || (r != absent && wrong > ink/10) {
 					t.Errorf("%s, %s: %U has %d black pixels, and %d differ from the font's", row.name, viewer[0], r, ink, wrong)
 				}
 			}

@@ -320,7 +320,7 @@ func FuzzOpen(f *testing.F) {
 			walk(t, data, file, objects.Ref{Number: 1})
 			file.EndsRevision(len(data))
 		}
-		if earlier := objects.Earlier(data); earlier != nil && len(earlier) >= len(data) || !bytes.Equal(data, before) {
+		if earlier := objects.Earlier(data); (earlier != nil && len(earlier) >= len(data)) || !bytes.Equal(data, before) {
 			t.Fatal("Earlier does not shorten the file, or the file was changed")
 		}
 	})

@@ -135,7 +135,7 @@ func TestJournal(t *testing.T) {
 		bad := bytes.Clone(file.Bytes())
 		bad[i] ^= 1
 		got, err := k.OpenJournal(bad, "p")
-		if i < durable && !errors.Is(err, ErrAltered) || i >= durable && string(got) != "durable" {
+		if (i < durable && !errors.Is(err, ErrAltered)) || (i >= durable && string(got) != "durable") {
 			t.Errorf("OpenJournal(byte %d changed, %d durable) = %q, %v", i, durable, got, err)
 		}
 	}
@@ -151,7 +151,7 @@ func FuzzRead(f *testing.F) {
 		scanErr := Scan(bytes.NewReader(file))
 		streamed, streamErr := readStream(k, file)
 		opened, err := k.Decrypt(file, "p")
-		if (err == nil) != (streamErr == nil) || err == nil && (scanErr != nil || !bytes.Equal(opened, plain)) {
+		if (err == nil) != (streamErr == nil) || (err == nil && (scanErr != nil || !bytes.Equal(opened, plain))) {
 			t.Fatalf("Open = %q, %v; Read = %v; Scan = %v", opened, err, streamErr, scanErr)
 		}
 		if got, _ := k.OpenJournal(bytes.Clone(file), "p"); !bytes.HasPrefix(plain, got) || !bytes.HasPrefix(plain, streamed) {

@@ -25,7 +25,7 @@ func (f *frames) next() ([]byte, error) {
 		return nil, err
 	}
 	frame := firstFrame(b)
-	if frame == nil || len(frame) == markerSize && len(b) > markerSize {
+	if frame == nil || (len(frame) == markerSize && len(b) > markerSize) {
 		return nil, alteredAt(f.offset)
 	}
 	f.offset += int64(len(frame))
