@@ -29,7 +29,8 @@ func audited(t *testing.T, n int) *cluster {
 	p := c.world.Provinces[own]
 	m := c.leader()
 	for number := range uint64(ownBatches) {
-		if _, err := m.AppendBatch(t.Context(), p.Batch(number+1, consensustest.Revoked(fmt.Sprint(number)), consensustest.Revoked(fmt.Sprint("b", number)))); err != nil {
+		_, err := m.AppendBatch(t.Context(), p.Batch(number+1, consensustest.Revoked(fmt.Sprint(number)), consensustest.Revoked(fmt.Sprint("b", number))))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -59,7 +60,8 @@ func TestAuditOfASoundState(t *testing.T) {
 			}
 			// a national list by two of its keys and of the chain's, four trust lists, three heads, the batches
 			const least = 7 + ownBatches + 1
-			if passes, signatures := m.watcher.auditor.Passes(), m.watcher.auditor.Signatures(); passes < 3 || signatures < least*passes {
+			passes, signatures := m.watcher.auditor.Passes(), m.watcher.auditor.Signatures()
+			if passes < 3 || signatures < least*passes {
 				t.Errorf("%s made %d passes over %d signatures, want 3 of at least %d", m.id, passes, signatures, least)
 			}
 		}
@@ -168,7 +170,8 @@ func TestAuditNoticesAMissingRoot(t *testing.T) {
 		}
 		c.eventually("the end of the node", func() bool { return m.core.Supervisor().Failure() != nil })
 		var fault *audit.Fault
-		if err := m.core.Supervisor().Failure(); !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 of level 3 of the log of 310000") {
+		err := m.core.Supervisor().Failure()
+		if !errors.As(err, &fault) || !strings.Contains(fault.Error(), "root 0 of level 3 of the log of 310000") {
 			t.Errorf("the node stopped for %v, want a fault that names the root", err)
 		}
 	})
@@ -183,7 +186,8 @@ func TestAuditResumesAfterARestart(t *testing.T) {
 		m, p := c.nodes[0], c.world.Provinces[own]
 		const batches = 400
 		for number := range uint64(batches) {
-			if _, err := m.AppendBatch(t.Context(), p.Batch(number+1, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
+			_, err := m.AppendBatch(t.Context(), p.Batch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -61,7 +61,8 @@ func TestDamageUnderARunningNode(t *testing.T) {
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })
 		var stopped *StopError
-		if err := m.core.Supervisor().Failure(); a.exit(m.id) != ExitState || !errors.As(err, &stopped) || !strings.Contains(err.Error(), ".sst") {
+		err := m.core.Supervisor().Failure()
+		if a.exit(m.id) != ExitState || !errors.As(err, &stopped) || !strings.Contains(err.Error(), ".sst") {
 			t.Errorf("exit code %d for %v, want %d and the file", a.exit(m.id), err, ExitState)
 		}
 	})

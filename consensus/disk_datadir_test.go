@@ -31,7 +31,8 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s(the same node) = %v", name, err)
 		}
-		if got, held := again.Identity(), first.Identity(); !got.Begun || got.Incarnation.IsZero() || got.Incarnation != held.Incarnation || got.Met["n2"] != met["n2"] {
+		got, held := again.Identity(), first.Identity()
+		if !got.Begun || got.Incarnation.IsZero() || got.Incarnation != held.Incarnation || got.Met["n2"] != met["n2"] {
 			t.Errorf("%s() says %+v, want %+v", name, got, held)
 		}
 		for what, change := range map[string]func(*datadir.Identity){

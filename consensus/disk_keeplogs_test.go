@@ -59,7 +59,8 @@ func TestKeepLogs(t *testing.T) {
 		t.Repeat(d.actions())
 		all = append(all, consensustest.KeptLog{Name: "random", Entries: decided(t, d.log)})
 	})
-	if err := os.WriteFile(filepath.FromSlash("state/testdata/logs.gz"), consensustest.Must(consensustest.WriteLogs(all)), 0o644); err != nil {
+	err := os.WriteFile(filepath.FromSlash("state/testdata/logs.gz"), consensustest.Must(consensustest.WriteLogs(all)), 0o644)
+	if err != nil {
 		t.Fatal(err)
 	}
 }

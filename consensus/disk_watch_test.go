@@ -129,7 +129,8 @@ func TestFullRaftLog(t *testing.T) {
 		signed := c.world.Provinces[own].Batch(1, consensustest.Revoked("a"))
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
-		if receipt, err := m.AppendBatch(ctx, signed); !errors.Is(err, ErrUnknownOutcome) && !errors.Is(err, ErrStopped) && !errors.Is(err, ErrNoLeader) {
+		receipt, err := m.AppendBatch(ctx, signed)
+		if !errors.Is(err, ErrUnknownOutcome) && !errors.Is(err, ErrStopped) && !errors.Is(err, ErrNoLeader) {
 			t.Errorf("AppendBatch() on a full disk = %+v, %v, want an error that promises nothing", receipt, err)
 		}
 		c.eventually("the end of the process", func() bool { return a.exit(m.id) != 0 })

@@ -279,7 +279,8 @@ func (c *cluster) checkEqual() {
 		if m.Registry == nil || m.disconnected {
 			continue
 		}
-		if got := m.digest(c.t); want == "" {
+		got := m.digest(c.t)
+		if want == "" {
 			want = got
 		} else if got != want {
 			c.t.Errorf("state of %s = %s, want %s as on the others", m.id, got, want)

@@ -132,10 +132,11 @@ func (w *tcpCluster) begin() {
 func (w *tcpCluster) append(number uint64, event statuslog.Event) {
 	w.t.Helper()
 	batch := w.world.Provinces[own].Batch(number, event)
-	if err := insist(w.ctx, func() error {
+	err := insist(w.ctx, func() error {
 		_, err := w.leader().AppendBatch(w.ctx, batch)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		w.t.Errorf("AppendBatch(%d) = %v", number, err)
 	}
 }
@@ -268,7 +269,8 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	joins := NewMember{ID: m.ID, Address: m.Address}
 	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(ctx, trust.Digest{1}, joins) == nil })
 	w.until("n4 is registered and caught up", func() bool { return w.nodes["n4"].CaughtUp() })
-	if got, want := records(w.leader()).Registrations()["n4"].Incarnation, identity(w.nodes["n4"]).Incarnation; got != want {
+	got, want := records(w.leader()).Registrations()["n4"].Incarnation, identity(w.nodes["n4"]).Incarnation
+	if got != want {
 		t.Errorf("n4 is registered with %x, want %x", got, want)
 	}
 	w.stop("n4")
@@ -412,12 +414,14 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 			continue
 		}
 		wrong := members.Register{ID: id, Incarnation: state.Incarnation{1}}
-		if _, err := forwardOnce(w.ctx, liar.core.Calls(), leader.cfg.NodeID, wrong); codeOf(err) != trust.Contradiction {
+		_, err := forwardOnce(w.ctx, liar.core.Calls(), leader.cfg.NodeID, wrong)
+		if codeOf(err) != trust.Contradiction {
 			t.Errorf("the leader was told of another directory of %s: %v, want %s", id, err, trust.Contradiction)
 		}
-		if err := insist(w.ctx, func() error {
+		err = insist(w.ctx, func() error {
 			return liar.write(w.ctx, members.Register{ID: id, Incarnation: identity(r).Incarnation})
-		}); err != nil {
+		})
+		if err != nil {
 			t.Errorf("the leader was told of the directory of %s: %v, want no error", id, err)
 		}
 	}
@@ -437,20 +441,23 @@ func TestNewerNodeIsRejected(t *testing.T) {
 	nonce := [16]byte{7}
 	hello := []any{2, 2, cfg.ClusterID(), "n2", cfg.Address("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce}
 	var reply [5]any
-	if err := cmp.Or(sendFrame(conn, hello), readFrame(conn, &reply)); err != nil || !bytes.Equal(reply[3].([]byte), nonce[:]) {
+	err := cmp.Or(sendFrame(conn, hello), readFrame(conn, &reply))
+	if err != nil || !bytes.Equal(reply[3].([]byte), nonce[:]) {
 		t.Fatalf("reply to the later hello = %v, %v, want the nonce echoed", reply, err)
 	}
 	var got handshakeResult
 	if err := cmp.Or(sendFrame(conn, reply[4:]), readFrame(conn, &got)); err != nil {
 		t.Fatal(err)
 	}
-	if want := (handshakeResult{Answer: 2, Text: `"n2" uses cluster protocol 2, n1 uses 1: install the same version of hutong on all nodes`}); got != want {
+	want := (handshakeResult{Answer: 2, Text: `"n2" uses cluster protocol 2, n1 uses 1: install the same version of hutong on all nodes`})
+	if got != want {
 		t.Errorf("result = %+v, want %+v", got, want)
 	}
 	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("Read() after the rejection = %v, want EOF", err)
 	}
-	if n, met := log.count("a node was rejected"), identity(w.nodes["n1"]).Met; n != 1 || len(met) != 0 {
+	n, met := log.count("a node was rejected"), identity(w.nodes["n1"]).Met
+	if n != 1 || len(met) != 0 {
 		t.Errorf("the listener logged %d rejections and noted %v, want 1 and nothing", n, met)
 	}
 }

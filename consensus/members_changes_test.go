@@ -107,7 +107,8 @@ func TestJoinPromoteRemove(t *testing.T) {
 		if s, _ := next.member(t, "n4"); !s.Voter {
 			t.Errorf("n4 = %+v, want a vote", s)
 		}
-		if _, err := next.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a"))); err != nil {
+		_, err := next.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a")))
+		if err != nil {
 			t.Errorf("AppendBatch() after the change = %v", err)
 		}
 		synctest.Wait() // for the head that follows the batch
@@ -135,7 +136,8 @@ func (c *cluster) sameDigests() {
 		if m.Registry == nil || m.disconnected {
 			continue
 		}
-		if got := m.digest(c.t); want == "" {
+		got := m.digest(c.t)
+		if want == "" {
 			want = got
 		} else if got != want {
 			c.t.Errorf("state of %s = %s, want that of the others, %s", m.id, got, want)

@@ -27,10 +27,11 @@ const newerFormat = "format version 2, but this program reads only version 1; in
 func TestNewerDataDirectoryIsRejected(t *testing.T) {
 	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
 	consensustest.Must(replica.Claim(cfg))
-	if err := os.WriteFile(filepath.Join(cfg.Dir, "identity.json"), []byte(`{"unknown":1,"format":2}`), 0o600); err != nil {
+	err := os.WriteFile(filepath.Join(cfg.Dir, "identity.json"), []byte(`{"unknown":1,"format":2}`), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
-	_, err := Open(cfg)
+	_, err = Open(cfg)
 	if !errors.Is(err, ErrWrongDir) || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), newerFormat) {
 		t.Errorf("Open(format 2) = %v, want ErrWrongDir and a remedy on one line", err)
 	}
@@ -46,10 +47,12 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 		m := c.published()
 		cfg := c.config(m)
 		cfg.FS, cfg.Logs = vfs.NewMem(), raft.NewInmemStore()
-		if err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 2 }); err != nil {
+		err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 2 })
+		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{Force: true}); !errors.Is(err, datadir.ErrFormat) {
+		_, err = repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{Force: true})
+		if !errors.Is(err, datadir.ErrFormat) {
 			t.Errorf("Restore(over format 2) = %v, want ErrFormat", err)
 		}
 		if _, err := datadir.ReadIdentity(cfg.FS, cfg.Dir); !errors.Is(err, datadir.ErrFormat) {
@@ -106,7 +109,8 @@ func TestEmptyClusterFetchesItsOwnLog(t *testing.T) {
 		_ = m.AcceptUpdate(t.Context(), registry.Update{Province: own, Head: world.own.Head.Raw}) // starts the recovery
 		d.eventually("the own log", func() bool { return logOf(m, own) == world.own.Head.Log })
 		d.awaitRecovery()
-		if receipt := d.push(2, "second"); receipt.Position != 1 || d.published().View().Provinces[own].Head.Sequence <= world.own.Head.Sequence {
+		receipt := d.push(2, "second")
+		if receipt.Position != 1 || d.published().View().Provinces[own].Head.Sequence <= world.own.Head.Sequence {
 			t.Errorf("the next batch has position %d, want 1 under a later head", receipt.Position)
 		}
 	})

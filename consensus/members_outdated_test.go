@@ -25,7 +25,8 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		}
 		c.eventually("the list on the old node", func() bool { return old.View().UnreadFormat() == next })
 		at := old.View().Applied
-		if err := old.PublishList(t.Context(), c.world.Provinces[own].NextList(nil).Raw); codeOf(err) != trust.NotReady {
+		err := old.PublishList(t.Context(), c.world.Provinces[own].NextList(nil).Raw)
+		if codeOf(err) != trust.NotReady {
 			t.Errorf("PublishList() on an outdated node = %v, want %s", err, trust.NotReady)
 		}
 		c.eventually("a leader that takes writes", func() bool { return c.leader() != old })
@@ -37,7 +38,8 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		if got := old.View().Applied; got != at {
 			t.Errorf("the outdated node stands at entry %d, want %d: it does not know the rules for more", got, at)
 		}
-		if age := old.View().NationalAge(consensustest.Start); newer.View().UnreadFormat() != 0 || old.core.Supervisor().Failure() != nil {
+		age := old.View().NationalAge(consensustest.Start)
+		if newer.View().UnreadFormat() != 0 || old.core.Supervisor().Failure() != nil {
 			t.Errorf("unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs", newer.View().UnreadFormat(), age, old.core.Supervisor().Failure())
 		}
 		c.stop(old)

@@ -66,7 +66,8 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 				_ = m.Cluster().TransferLeader(ctx, m.id)
 				return c.leader() == m
 			})
-			if _, err := m.AppendBatch(ctx, c.world.Provinces[own].Batch(day+1, consensustest.Revoked(fmt.Sprint(day)))); err != nil {
+			_, err := m.AppendBatch(ctx, c.world.Provinces[own].Batch(day+1, consensustest.Revoked(fmt.Sprint(day))))
+			if err != nil {
 				t.Fatalf("day %d: %v", day, err)
 			}
 			wantCode(t, "FinalizeUpgrade() beside old nodes", m.Cluster().FinalizeUpgrade(ctx), trust.Behind)
@@ -89,13 +90,15 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 
 		old := c.config(down)
 		old.Supports, old.FS = 0, vfs.NewMem()
-		if _, err := repair.Restore(old, bytes.NewReader(backupOf(t, down)), repair.RestoreOptions{}); !errors.Is(err, state.ErrNewer) {
+		_, err := repair.Restore(old, bytes.NewReader(backupOf(t, down)), repair.RestoreOptions{})
+		if !errors.Is(err, state.ErrNewer) {
 			t.Errorf("Restore() by an old build = %v, want %v", err, state.ErrNewer)
 		}
-		if err := errors.Join(old.FS.MkdirAll(old.Dir, 0o700), store.WriteFile(old.FS, old.Dir, "identity.json", []byte(`{"clusterVersion":999,"unknown":1}`))); err != nil {
+		err = errors.Join(old.FS.MkdirAll(old.Dir, 0o700), store.WriteFile(old.FS, old.Dir, "identity.json", []byte(`{"clusterVersion":999,"unknown":1}`)))
+		if err != nil {
 			t.Fatal(err)
 		}
-		_, err := Open(old)
+		_, err = Open(old)
 		wantNewer(t, err)
 	})
 }
@@ -113,7 +116,8 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 			if _, err := leader.leader.Proposer.Commit(t.Context(), &state.RaiseVersion{To: nextVersion}); err != nil {
 				t.Fatal(err)
 			}
-			if r := leader.core.Raft(); snapshot {
+			r := leader.core.Raft()
+			if snapshot {
 				cfg := r.ReloadableConfig()
 				cfg.TrailingLogs = 0
 				if err := errors.Join(r.ReloadConfig(cfg), r.Snapshot().Error()); err != nil {

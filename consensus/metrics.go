@@ -166,7 +166,8 @@ func (w *watcher) collectRaft(emit emitFunc) {
 	emit("raft_last_index", float64(node.Raft().LastIndex()))
 	emit("raft_commit_index", float64(node.Raft().CommitIndex()))
 	emit("raft_applied_index", float64(w.core.Source().View().Applied))
-	if last := node.Raft().LastContact(); node.Leads() {
+	last := node.Raft().LastContact()
+	if node.Leads() {
 		emit("raft_last_contact_seconds", 0)
 	} else if !last.IsZero() {
 		emit("raft_last_contact_seconds", time.Since(last).Seconds())

@@ -51,7 +51,8 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 				t.Errorf("clock off by %s (known %v): Health().Clock = %q", test.behind, test.known, doubt)
 			}
 			_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("o" + test.behind.String() + "x")})
-			if want := trust.RefusalCode(""); (test.signs && err != nil) || (!test.signs && codeOf(err) != trust.NotReady) {
+			want := trust.RefusalCode("")
+			if (test.signs && err != nil) || (!test.signs && codeOf(err) != trust.NotReady) {
 				t.Errorf("clock off by %s: AppendEvents() = %v, want %q", test.behind, err, want)
 			}
 			if !test.signs && !strings.Contains(err.Error(), "signs nothing") {
@@ -60,7 +61,8 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 		}
 		behind.Store(int64(time.Hour))
 		known.Store(true)
-		if _, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a"))); err != nil {
+		_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a")))
+		if err != nil {
 			t.Errorf("AppendBatch() of what an authority signed = %v", err)
 		}
 	})
@@ -79,7 +81,8 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 				led := c.leader()
 				all[led.cfg.NodeID].jump(off)
 				follower := c.follower() // its clock must be right, because a node rejects future times
-				if _, err := follower.AppendBatch(t.Context(), c.world.Provinces[own].Batch(2, consensustest.Revoked("after the jump"))); err != nil {
+				_, err := follower.AppendBatch(t.Context(), c.world.Provinces[own].Batch(2, consensustest.Revoked("after the jump")))
+				if err != nil {
 					t.Fatal(err)
 				}
 				if next := c.leader(); next == led {
@@ -87,7 +90,8 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				for _, m := range c.nodes {
-					if newest := m.View().Newest; newest > trust.TimeOf(time.Now()) || newest < trust.TimeOf(time.Now().Add(-time.Minute)) {
+					newest := m.View().Newest
+					if newest > trust.TimeOf(time.Now()) || newest < trust.TimeOf(time.Now().Add(-time.Minute)) {
 						t.Errorf("%s holds %s as the latest time, now is %s", m.cfg.NodeID, newest, trust.TimeOf(time.Now()))
 					}
 				}

@@ -46,7 +46,8 @@ func TestNobodyKnowsTheTime(t *testing.T) {
 		}
 		time.Sleep(2 * leader.ReadingLifetime)
 		batch := c.world.Provinces[own].Batch(2, consensustest.Revoked("x"))
-		if _, err := led.AppendBatch(t.Context(), batch); codeOf(err) != trust.NotReady || !strings.Contains(err.Error(), "clocks of this cluster differ") {
+		_, err := led.AppendBatch(t.Context(), batch)
+		if codeOf(err) != trust.NotReady || !strings.Contains(err.Error(), "clocks of this cluster differ") {
 			t.Errorf("AppendBatch with three clocks of three times = %v, want a refusal that says so", err)
 		}
 		known.Store(true)

@@ -39,7 +39,8 @@ func TestCrashWhileInstalling(t *testing.T) {
 				t.Fatal(err)
 			}
 			for number := range uint64(30) {
-				if _, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
+				_, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+				if err != nil {
 					t.Fatal(err)
 				}
 				time.Sleep(200 * time.Millisecond)

@@ -52,7 +52,8 @@ func TestInstalling(t *testing.T) {
 				}
 			}
 		}
-		if got, n := m.digest(t), len(must(t, m.fs.List, "data/state")); got != want || n != files {
+		got, n := m.digest(t), len(must(t, m.fs.List, "data/state"))
+		if got != want || n != files {
 			t.Errorf("after spoilt snapshots the state is %s in %d files, want %s in %d", got, n, want, files)
 		}
 		s := create()

@@ -39,7 +39,8 @@ func TestRaft697DivergentTail(t *testing.T) {
 		p := c.world.Provinces[own]
 		next := c.leader()
 		for number := uint64(1); ; number++ {
-			if _, err := next.AppendBatch(t.Context(), p.Batch(number, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
+			_, err := next.AppendBatch(t.Context(), p.Batch(number, consensustest.Revoked(fmt.Sprint(number))))
+			if err != nil {
 				t.Fatal(err)
 			}
 			if first, _ := next.logs.FirstIndex(); first > before+1 {

@@ -22,7 +22,8 @@ func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 		p := c.world.Provinces[own]
 		for number := uint64(1); number <= 30; number++ {
 			writer, reader := c.nodes[number%3], c.nodes[(number+1)%3]
-			if _, err := writer.AppendBatch(t.Context(), p.Batch(number, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
+			_, err := writer.AppendBatch(t.Context(), p.Batch(number, consensustest.Revoked(fmt.Sprint(number))))
+			if err != nil {
 				t.Fatal(err)
 			}
 			if err := reader.Linearize(t.Context()); err != nil {

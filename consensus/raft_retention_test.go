@@ -57,7 +57,8 @@ func TestSnapshotUnderLoad(t *testing.T) {
 			}
 			largest = max(largest, c.leader().logBytes())
 		}
-		if n, _ := behind.core.Snapshots().Stats(); n-earlier != 1 || behind.View().Provinces[own].Log.Size != 200 || largest < 2*limit {
+		n, _ := behind.core.Snapshots().Stats()
+		if n-earlier != 1 || behind.View().Provinces[own].Log.Size != 200 || largest < 2*limit {
 			t.Errorf("%d snapshots, %d leaves, a log of up to %d bytes, want 1, 200, at least %d", n-earlier, behind.View().Provinces[own].Log.Size, largest, 2*limit)
 		}
 		for _, m := range c.nodes {

@@ -166,7 +166,8 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 		leader := c.leader()
 		const entries, size = 24, 1 << 20
 		for range entries {
-			if _, err := leader.leader.Proposer.Propose(t.Context(), &state.Piece{Count: 2, Data: bytes.Repeat([]byte{7}, size)}); err != nil {
+			_, err := leader.leader.Proposer.Propose(t.Context(), &state.Piece{Count: 2, Data: bytes.Repeat([]byte{7}, size)})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

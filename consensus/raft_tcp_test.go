@@ -83,10 +83,11 @@ func TestThreeNodesOverTCP(t *testing.T) {
 		}
 		for id, r := range nodes { // any node
 			batch := w.Provinces[own].Batch(number+1, consensustest.Revoked(string('a'+rune(number))))
-			if err := insist(ctx, func() error {
+			err := insist(ctx, func() error {
 				_, err := r.AppendBatch(ctx, batch)
 				return err
-			}); err != nil {
+			})
+			if err != nil {
 				t.Fatalf("batch %d through %s: %v", number+1, id, err)
 			}
 			break

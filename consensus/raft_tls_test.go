@@ -13,7 +13,8 @@ import (
 func TestPlainTrafficStaysOnOneMachine(t *testing.T) {
 	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
 	cfg.Members = append(cfg.Members, Member{ID: "n2", Address: "192.0.2.1:7101"})
-	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "cluster.pem") || !strings.Contains(err.Error(), "192.0.2.1") {
+	_, err := Open(cfg)
+	if err == nil || !strings.Contains(err.Error(), "cluster.pem") || !strings.Contains(err.Error(), "192.0.2.1") {
 		t.Errorf("Open(a member elsewhere, no TLS) = %v, want an error with the address and the remedy", err)
 	}
 	for address, want := range map[string]bool{

@@ -74,7 +74,8 @@ func closeBesideMutePeer(cut, tls bool) func(*testing.T) {
 		if err := cfg.Fill(); err != nil {
 			t.Fatal(err)
 		}
-		if err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Admitted = true }); err != nil {
+		err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Admitted = true })
+		if err != nil {
 			t.Fatal(err)
 		}
 		r := consensustest.Must(Open(cfg))

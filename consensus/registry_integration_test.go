@@ -26,7 +26,8 @@ func TestCrashReplaysToTheSameState(t *testing.T) {
 				var clone *vfs.MemFS
 				var logs *raft.InmemStore
 				for number := uint64(1); number <= 40; number++ {
-					if _, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
+					_, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint(number))))
+					if err != nil {
 						t.Fatal(err)
 					}
 					if number == stop {

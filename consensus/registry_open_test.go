@@ -228,7 +228,8 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		before := m.View().Applied
 		command := consensustest.Must(state.Encode(&state.PrepareHead{Now: now()}))
 		command[1]++ // the version
-		if _, err := m.core.Apply(t.Context(), command); !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, ErrStopped) {
+		_, err := m.core.Apply(t.Context(), command)
+		if !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, ErrStopped) {
 			t.Errorf("proposeEntry(newer command) = %v, want ErrUnknownOutcome and ErrStopped", err)
 		}
 		if err := <-m.ran; !errors.Is(err, state.ErrUnknown) {
@@ -238,7 +239,8 @@ func TestUnknownCommandStopsTheNode(t *testing.T) {
 		if got := m.View().Applied; got > before+4 {
 			t.Errorf("applied after the node stopped = %d, want what it was (%d)", got, before)
 		}
-		if _, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a"))); !errors.Is(err, ErrStopped) {
+		_, err = m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("a")))
+		if !errors.Is(err, ErrStopped) {
 			t.Errorf("AppendBatch() on a stopped node = %v, want ErrStopped", err)
 		}
 	})
@@ -254,7 +256,8 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 		behind := m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
 		p := c.world.Provinces[own]
 		for number := range uint64(10) {
-			if _, err := m.AppendBatch(t.Context(), p.Batch(number+1, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
+			_, err := m.AppendBatch(t.Context(), p.Batch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -266,7 +269,8 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 		m.fs = behind
 		_, m.transport = raft.NewInmemTransport(m.address())
 		var stopped *StopError
-		if _, err := Open(c.config(m)); !errors.As(err, &stopped) || stopped.Code != ExitState || !strings.Contains(err.Error(), "new id") {
+		_, err := Open(c.config(m))
+		if !errors.As(err, &stopped) || stopped.Code != ExitState || !strings.Contains(err.Error(), "new id") {
 			t.Errorf("Open(a state from before the log begins) = %v, want exit code %d and the remedy", err, ExitState)
 		}
 		m.fs = now

@@ -194,7 +194,8 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 	if got := rootOf(leaves); got != p.Log.Root {
 		t.Fatalf("the leaves of %s have the root %s, the log says %s", p.Code, got.Short(), p.Log.Root.Short())
 	}
-	if h := p.Head; h != nil && h.Epoch == p.Entry.Epoch && h.Log.Size <= uint64(len(leaves)) && rootOf(leaves[:h.Log.Size]) != h.Log.Root {
+	h := p.Head
+	if h != nil && h.Epoch == p.Entry.Epoch && h.Log.Size <= uint64(len(leaves)) && rootOf(leaves[:h.Log.Size]) != h.Log.Root {
 		t.Fatalf("head %d of %s does not pin the log that is held", h.Sequence, p.Code)
 	}
 	var l *list.List

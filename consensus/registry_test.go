@@ -97,7 +97,8 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 			for range 3 {
 				number++
 				event := consensustest.Revoked(fmt.Sprint("s", number))
-				if _, err := c.follower().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number, event)); err != nil {
+				_, err := c.follower().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number, event))
+				if err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -113,7 +114,8 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 			}
 			next := c.leader()
 			number++
-			if _, err := next.AppendBatch(t.Context(), c.world.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint("s", number)))); err != nil {
+			_, err = next.AppendBatch(t.Context(), c.world.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint("s", number))))
+			if err != nil {
 				t.Fatal(err)
 			}
 			before := next.View().Provinces[own].Head.Sequence
@@ -178,7 +180,8 @@ func TestRestart(t *testing.T) {
 					c.start(m)
 				}
 			}
-			if _, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
+			_, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+			if err != nil {
 				t.Fatalf("batch %d: %v", number+1, err)
 			}
 		}
@@ -201,7 +204,8 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		c.disconnect(m)
 		kept := m.ReadTx()
 		for number := range uint64(40) {
-			if _, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number)))); err != nil {
+			_, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+			if err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(200 * time.Millisecond)
@@ -211,13 +215,15 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		if m.core.Store().Restored() == 0 {
 			t.Errorf("the node was not brought up by a snapshot: the test shows nothing")
 		}
-		if n, err := kept.Events(own, "", statuslog.KindCredential, consensustest.Revoked("3").Subject); err != nil || len(n) != 0 {
+		n, err := kept.Events(own, "", statuslog.KindCredential, consensustest.Revoked("3").Subject)
+		if err != nil || len(n) != 0 {
 			t.Errorf("Events() of a read transaction from before = %v, %v, want none", n, err)
 		}
 		kept.Close()
 		d := m.ReadTx()
 		defer d.Close()
-		if n, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revoked("3").Subject); err != nil || len(n) != 1 {
+		n, err = d.Events(own, "", statuslog.KindCredential, consensustest.Revoked("3").Subject)
+		if err != nil || len(n) != 1 {
 			t.Errorf("Events() after the restore = %v, %v, want one", n, err)
 		}
 	})

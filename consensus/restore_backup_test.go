@@ -33,7 +33,8 @@ func TestBackupHoldsTheState(t *testing.T) {
 		writing := make(chan error, 1)
 		go func() {
 			for n := range uint64(20) {
-				if _, err := m.AppendBatch(t.Context(), own.Batch(n+1, consensustest.Revoked(string(rune('a'+n))))); err != nil {
+				_, err := m.AppendBatch(t.Context(), own.Batch(n+1, consensustest.Revoked(string(rune('a'+n)))))
+				if err != nil {
 					writing <- err
 					return
 				}
@@ -58,7 +59,8 @@ func TestBackupHoldsTheState(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, want := view.Provinces[consensustest.Own].Log, m.View().Provinces[consensustest.Own].Log; got != want || got.Size != 20 {
+		got, want := view.Provinces[consensustest.Own].Log, m.View().Provinces[consensustest.Own].Log
+		if got != want || got.Size != 20 {
 			t.Errorf("log in the backup = %+v, want %+v with 20 leaves", got, want)
 		}
 		names := must(t, m.fs.List, "data/state")
@@ -105,7 +107,8 @@ func TestDamagedBackup(t *testing.T) {
 		for _, at := range []int{len(file) / 3, len(file) - 5} {
 			bad := bytes.Clone(file)
 			bad[at] ^= 1
-			if _, _, err := backup.Inspect(bytes.NewReader(bad), vfs.NewMem(), "inspected", nil); !errors.Is(err, backup.ErrInvalid) {
+			_, _, err := backup.Inspect(bytes.NewReader(bad), vfs.NewMem(), "inspected", nil)
+			if !errors.Is(err, backup.ErrInvalid) {
 				t.Errorf("InspectBackup(byte %d changed) = %v, want ErrNotBackup", at, err)
 			}
 		}

@@ -37,7 +37,8 @@ func TestInterruptedRestore(t *testing.T) {
 		})
 		fresh := func() { cfg.Logs = raft.NewInmemStore() }
 		fresh()
-		if _, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true}); !errors.Is(err, consensustest.ErrInjected) || moves != 2 {
+		_, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true})
+		if !errors.Is(err, consensustest.ErrInjected) || moves != 2 {
 			t.Fatalf("Restore() = %v after %d moves, want it cut off in the second", err, moves)
 		}
 		cfg.FS = m.fs

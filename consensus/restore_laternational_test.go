@@ -35,11 +35,13 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 		}
 		recovering := *v
 		recovering.Recovering = new(registry.Recovering)
-		if found := c.leader().leader.Recoverer.Evaluate(&recovering, heard); !strings.HasPrefix(found.Problem, "waiting for 330000") {
+		found := c.leader().leader.Recoverer.Evaluate(&recovering, heard)
+		if !strings.HasPrefix(found.Problem, "waiting for 330000") {
 			t.Errorf("Evaluate() = %+v, want to wait until the list arrives or an operator gives the province up", found)
 		}
 		ours := consensustest.Must(head.Read(consensustest.Must(ownHead(c, 98).Sign(c.world.Provinces[own].HeadKey()))))
-		if got := leader.LaterNational(v, append(heard, HeadReport{Province: foreign, Heads: [][]byte{ours.Raw}})); got != 98 {
+		got := leader.LaterNational(v, append(heard, HeadReport{Province: foreign, Heads: [][]byte{ours.Raw}}))
+		if got != 98 {
 			t.Errorf("laterNational = %d where a head of this cluster names 98, want that", got)
 		}
 	})

@@ -112,7 +112,8 @@ func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 		d := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = &others{silent: true} })
 		d.eventually("a leaf saved as unpublished", func() bool { return logOf(d.leader(), own).Size == 0 })
 		d.newEpoch(own, whole)
-		if p := d.leader().View().Provinces[own]; logOf(d.leader(), own) != whole || whole.Size != 1 || p.MissingLog != nil || p.Diverged {
+		p := d.leader().View().Provinces[own]
+		if logOf(d.leader(), own) != whole || whole.Size != 1 || p.MissingLog != nil || p.Diverged {
 			t.Errorf("state in the new epoch = %+v, want the pinned log %+v", p, whole)
 		}
 	})

@@ -58,14 +58,16 @@ func TestRecoverFromLostQuorum(t *testing.T) {
 	if err != nil || found.LastIndex == 0 || found.LastTerm == 0 || len(found.Members) != 3 || !found.Members[0].Voter {
 		t.Fatalf("Inspect() = %+v, %v, want three nodes and a log", found, err)
 	}
-	if _, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}, NoOtherProvince: true}); err != nil {
+	_, err = repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}, NoOtherProvince: true})
+	if err != nil {
 		t.Fatalf("Recover() = %v", err)
 	}
 	if _, err := os.Stat(cfg.Dir + ".before-recover"); err != nil {
 		t.Errorf("the directory from before is not kept: %v", err)
 	}
 	w.start("n3")
-	if v := w.view("n3"); v.Recovering == nil || !strings.Contains(v.Recovering.Why, "n1, n2") || !v.Recovering.NoOtherProvince {
+	v := w.view("n3")
+	if v.Recovering == nil || !strings.Contains(v.Recovering.Why, "n1, n2") || !v.Recovering.NoOtherProvince {
 		t.Errorf("Recovering = %+v, want it to name n1, n2", v.Recovering)
 	}
 	w.until("n3 is settled", func() bool { return w.view("n3").Recovering == nil })
@@ -120,7 +122,8 @@ func TestRecoverRefuses(t *testing.T) {
 		}
 	}
 	w.start("n3")
-	if _, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}}); !errors.Is(err, repair.ErrRecover) || !strings.Contains(err.Error(), "running") {
+	_, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}})
+	if !errors.Is(err, repair.ErrRecover) || !strings.Contains(err.Error(), "running") {
 		t.Errorf("Recover(a running node) = %v, want ErrRecover", err)
 	}
 	if _, err := repair.Inspect(cfg); !errors.Is(err, repair.ErrRecover) {
@@ -130,7 +133,8 @@ func TestRecoverRefuses(t *testing.T) {
 	if err := os.Mkdir(cfg.Dir+".before-recover", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}}); !errors.Is(err, repair.ErrRecover) {
+	_, err = repair.Recover(w.ctx, cfg, repair.RecoverOptions{Lost: []string{"n1", "n2"}})
+	if !errors.Is(err, repair.ErrRecover) {
 		t.Errorf("Recover() over an earlier one = %v, want ErrRecover", err)
 	}
 	beside, err := os.ReadDir(cfg.Dir + "/..")
@@ -167,7 +171,8 @@ func TestInterruptedRecovery(t *testing.T) {
 		}
 	}
 	cut()
-	if _, err := repair.Inspect(cfg); !errors.Is(err, ErrWrongDir) || !strings.Contains(err.Error(), "interrupted; run it again") {
+	_, err := repair.Inspect(cfg)
+	if !errors.Is(err, ErrWrongDir) || !strings.Contains(err.Error(), "interrupted; run it again") {
 		t.Errorf("Inspect() after a recovery that was cut off = %v, want ErrWrongDir and a remedy", err)
 	}
 	cut() // again: the first cut is undone

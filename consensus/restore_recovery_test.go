@@ -292,12 +292,14 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		_, events := d.leader().AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("refused")})
 		list := d.leader().PublishList(t.Context(), own.NextList(nil).Raw)
 		for what, err := range map[string]error{"AppendBatch": batch, "AppendEvents": events, "PublishList": list} {
-			if r, ok := trust.AsRefusal(err); !ok || r.Code != trust.NotReady || !strings.Contains(r.Detail, "recovering") {
+			r, ok := trust.AsRefusal(err)
+			if !ok || r.Code != trust.NotReady || !strings.Contains(r.Detail, "recovering") {
 				t.Errorf("%s while unsettled = %v, want not-ready", what, err)
 			}
 		}
 		v := d.follower().View()
-		if got := v.Provinces[consensustest.Own]; got.Head.Sequence != was || got.Log.Size != 1 || v.Recovering == nil || !strings.Contains(v.Recovering.Problem, "waiting for "+string(foreign)) {
+		got := v.Provinces[consensustest.Own]
+		if got.Head.Sequence != was || got.Log.Size != 1 || v.Recovering == nil || !strings.Contains(v.Recovering.Problem, "waiting for "+string(foreign)) {
 			t.Errorf("while unsettled the head is %d, the log %d, the problem %+v; want head %d, 1 leaf, and that nobody answered", got.Head.Sequence, got.Log.Size, v.Recovering, was)
 		}
 		world.mu.Lock()
@@ -327,10 +329,12 @@ func TestPeerShowsALostHead(t *testing.T) {
 		d := c.restored(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Federation = nil, nil })
 		d.awaitRecovery()
 		m := d.leader()
-		if err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)}); err == nil || m.View().Recovering != nil {
+		err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)})
+		if err == nil || m.View().Recovering != nil {
 			t.Errorf("AcceptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else", err, m.View().Recovering)
 		}
-		if err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw}); err == nil {
+		err = m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
+		if err == nil {
 			t.Error("AcceptUpdate(a bare own head) = nil, want a refusal")
 		}
 		d.settle()
@@ -400,7 +404,8 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		d.newEpoch(consensustest.Own, firstLog)
 		d.awaitRecovery()
 		own := c.world.Provinces[consensustest.Own]
-		if err := m.PublishList(t.Context(), own.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
+		err := m.PublishList(t.Context(), own.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw)
+		if err != nil {
 			t.Fatal(err)
 		}
 		// Batch 2 had position 1 in both branches. It is appended again at a position that neither can have used.

@@ -68,7 +68,8 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 					}
 					cfg.FS = left
 					// After a restore that took effect, another is refused, because it would delete the node's last own data.
-					if err := restoreBackup(cfg, saved); err != nil && (what != "restored" || !strings.Contains(err.Error(), "was restored already")) {
+					err := restoreBackup(cfg, saved)
+					if err != nil && (what != "restored" || !strings.Contains(err.Error(), "was restored already")) {
 						t.Errorf("%s, %s: Restore() again = %v", hit, what, err)
 					} else if what := stateLeft(t, hit, c, m, left); what != "restored" {
 						t.Errorf("%s: after Restore() again the state is %s", hit, what)

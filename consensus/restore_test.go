@@ -32,14 +32,16 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 		}()
 		_, _ = feed.Write(saved[:len(saved)/2])
 		synctest.Wait()
-		if _, err := repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true}); !errors.Is(err, repair.ErrRestore) {
+		_, err := repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true})
+		if !errors.Is(err, repair.ErrRestore) {
 			t.Errorf("the second Restore() = %v, want ErrRestore", err)
 		}
 		_, _ = feed.Write(saved[len(saved)/2:])
 		if err := errors.Join(feed.Close(), <-first); err != nil {
 			t.Errorf("the first Restore() = %v", err)
 		}
-		if _, err := repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true}); !errors.Is(err, repair.ErrRestore) {
+		_, err = repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true})
+		if !errors.Is(err, repair.ErrRestore) {
 			t.Errorf("the third Restore() = %v, want ErrRestore, because it would delete the original directory", err)
 		}
 	})
@@ -92,7 +94,8 @@ func TestRestoreRefuses(t *testing.T) {
 				}
 				there = names(t, m.fs)
 			}
-			if _, err := repair.Restore(config(test.change), bytes.NewReader(test.saved), test.how); !errors.Is(err, test.want) {
+			_, err := repair.Restore(config(test.change), bytes.NewReader(test.saved), test.how)
+			if !errors.Is(err, test.want) {
 				t.Errorf("%s: Restore() = %v, want %v", test.name, err, test.want)
 			}
 			if got := names(t, m.fs); !slices.Equal(got, there) {
@@ -106,7 +109,8 @@ func TestRestoreRefuses(t *testing.T) {
 		c.stop(m)
 
 		m.logs = raft.NewInmemStore() // which Restore makes anew on a disk
-		if _, err := repair.Restore(config(func(*Config) {}), bytes.NewReader(saved), repair.RestoreOptions{Force: true, NoOtherProvince: true}); err != nil {
+		_, err := repair.Restore(config(func(*Config) {}), bytes.NewReader(saved), repair.RestoreOptions{Force: true, NoOtherProvince: true})
+		if err != nil {
 			t.Fatalf("Restore(forced) = %v, want no error", err)
 		}
 		if got := names(t, m.fs); !slices.Contains(got, "data.before-restore") {

@@ -85,7 +85,8 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	broken.Store(true)
 	go func() { t.Errorf("AcceptUpdate() returned %v", r.AcceptUpdate(t.Context(), w.revoke("a"))) }()
 	var stop *replica.StopError
-	if code, err := <-exits, r.Run(t.Context()); code != replica.ExitStorage || !errors.As(err, &stop) || r.View().National != nil {
+	code, err := <-exits, r.Run(t.Context())
+	if code != replica.ExitStorage || !errors.As(err, &stop) || r.View().National != nil {
 		t.Errorf("exit code %d, Run() = %v, national list %v; want %d, a StopError and none", code, err, r.View().National, replica.ExitStorage)
 	}
 }
@@ -138,7 +139,8 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	free.Store(2 * leastRoom)
 	w.check(r.AcceptUpdate(t.Context(), next))
 	wantStatus(t, r, "b", statuslog.StatusRevoked)
-	if leaves, err := before.Events(code, "", statuslog.KindCredential, consensustest.Revoked("a").Subject); len(leaves) != 1 || r.Health().Disk != "" {
+	leaves, err := before.Events(code, "", statuslog.KindCredential, consensustest.Revoked("a").Subject)
+	if len(leaves) != 1 || r.Health().Disk != "" {
 		t.Errorf("with room again: an earlier reading has %d events, error %v, health %q; want 1 and no problem", len(leaves), err, r.Health().Disk)
 	}
 }
@@ -155,7 +157,8 @@ func TestWrongFolders(t *testing.T) {
 		cfg := w.cfg
 		change(&cfg)
 		_, openErr := standalone.Open(cfg)
-		if _, readErr := standalone.Read(cfg.Dir, cfg); !errors.Is(openErr, datadir.ErrWrong) || !errors.Is(readErr, datadir.ErrWrong) {
+		_, readErr := standalone.Read(cfg.Dir, cfg)
+		if !errors.Is(openErr, datadir.ErrWrong) || !errors.Is(readErr, datadir.ErrWrong) {
 			t.Errorf("%s: Open() = %v, Read() = %v; want %v", name, openErr, readErr, datadir.ErrWrong)
 		}
 	}
@@ -200,7 +203,8 @@ func TestDamagedFilesOfAMirror(t *testing.T) {
 			_, readErr := standalone.Read(w.cfg.Dir, w.cfg)
 			_, openErr := standalone.Open(w.cfg)
 			for _, err := range []error{readErr, openErr} {
-				if stop := new(replica.StopError); !errors.As(err, &stop) || stop.Code != replica.ExitState || !strings.Contains(err.Error(), "restart the mirror") {
+				stop := new(replica.StopError)
+				if !errors.As(err, &stop) || stop.Code != replica.ExitState || !strings.Contains(err.Error(), "restart the mirror") {
 					t.Errorf("got %v, want exit code %d and advice for a mirror", err, replica.ExitState)
 				}
 			}

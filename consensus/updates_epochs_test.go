@@ -61,7 +61,8 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 		checkEvents(t, m, own, consensustest.Revoked("1"), 1)
 		checkEvents(t, m, own, consensustest.Revoked("2"), 1)
 		old := m.View().Provinces[own].Head
-		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
+		err = m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw)
+		if err != nil {
 			t.Fatal(err)
 		}
 		receipt, err := m.AppendBatch(t.Context(), signed[2])
@@ -107,7 +108,8 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 		}
 		before := logOf(c.published(), own)
 		c.newEpoch(own, national.LogState{Size: 1, Root: trust.Digest{9}})
-		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw); err != nil {
+		err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw)
+		if err != nil {
 			t.Fatal(err)
 		}
 		if _, err := m.AppendBatch(t.Context(), p.Batch(2, consensustest.Revoked("b"))); codeOf(err) != trust.NotReady {
@@ -128,7 +130,8 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 		if m.View().Provinces[own].Diverged {
 			t.Error("Diverged after an epoch that names the own log = true, want false")
 		}
-		if err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 3, 1, trust.Digest{} }).Raw); err != nil {
+		err = m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 3, 1, trust.Digest{} }).Raw)
+		if err != nil {
 			t.Fatal(err)
 		}
 		if r, err := m.AppendBatch(t.Context(), p.Batch(2, consensustest.Revoked("b"))); err != nil || r.Position != 1 {

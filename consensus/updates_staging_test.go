@@ -255,7 +255,8 @@ func TestSubtreesServed(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range 21 {
-			if _, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i)))); err != nil {
+			_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))))
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -214,7 +214,8 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 		if err := m.AcceptUpdate(t.Context(), good); err != nil {
 			t.Fatal(err)
 		}
-		if got := codeOf(m.AcceptUpdate(t.Context(), registry.Update{Province: foreign, Head: p.Heads[0].Raw, List: first.Raw})); got != trust.Rollback {
+		got := codeOf(m.AcceptUpdate(t.Context(), registry.Update{Province: foreign, Head: p.Heads[0].Raw, List: first.Raw}))
+		if got != trust.Rollback {
 			t.Errorf("AcceptUpdate(the head before) = %q, want %q", got, trust.Rollback)
 		}
 	})
@@ -248,7 +249,8 @@ func TestEquivocationIsKept(t *testing.T) {
 		other.Issued++
 		time.Sleep(2 * time.Second)
 		raw := consensustest.Must(other.Sign(p.HeadKey()))
-		if got := codeOf(m.AcceptUpdate(t.Context(), registry.Update{Province: foreign, Head: raw})); got != trust.Equivocation {
+		got := codeOf(m.AcceptUpdate(t.Context(), registry.Update{Province: foreign, Head: raw}))
+		if got != trust.Equivocation {
 			t.Errorf("AcceptUpdate(another head 1) = %q, want %q", got, trust.Equivocation)
 		}
 		p.NextHead(now(), nil)
@@ -327,13 +329,16 @@ func TestWritesAreRefused(t *testing.T) {
 			}
 		}
 		var number *NumberError
-		if _, err := m.AppendBatch(t.Context(), batch(p.StatusKey(), func(b *statuslog.Batch) { b.Number = 7 })); !errors.As(err, &number) || number.Expected != 1 {
+		_, err := m.AppendBatch(t.Context(), batch(p.StatusKey(), func(b *statuslog.Batch) { b.Number = 7 }))
+		if !errors.As(err, &number) || number.Expected != 1 {
 			t.Errorf("AppendBatch(number 7) = %v, want a NumberError that expects 1", err)
 		}
-		if _, err := m.AppendEvents(t.Context(), consensustest.Police, []statuslog.Event{consensustest.Revoked("a")}); codeOf(err) != trust.UnknownKey {
+		_, err = m.AppendEvents(t.Context(), consensustest.Police, []statuslog.Event{consensustest.Revoked("a")})
+		if codeOf(err) != trust.UnknownKey {
 			t.Errorf("AppendEvents(an authority that signs itself) = %v, want %s", err, trust.UnknownKey)
 		}
-		if err := m.PublishList(t.Context(), c.world.Provinces[foreign].NextList(nil).Raw); codeOf(err) != trust.ForeignProvince {
+		err = m.PublishList(t.Context(), c.world.Provinces[foreign].NextList(nil).Raw)
+		if codeOf(err) != trust.ForeignProvince {
 			t.Errorf("PublishList(of another province) = %v, want %s", err, trust.ForeignProvince)
 		}
 		if err := m.PublishList(t.Context(), p.Lists[0].Raw); err != nil {
@@ -341,7 +346,8 @@ func TestWritesAreRefused(t *testing.T) {
 		}
 		l := p.Lists[0].List
 		l.Number, l.Previous, l.Anchors = 2, p.Lists[0].Digest, l.Anchors[:1]
-		if err := m.PublishList(t.Context(), consensustest.Must(l.Sign(p.ListKey()))); codeOf(err) != trust.WrongSuccession {
+		err = m.PublishList(t.Context(), consensustest.Must(l.Sign(p.ListKey())))
+		if codeOf(err) != trust.WrongSuccession {
 			t.Errorf("PublishList(without an anchor that was there) = %v, want %s", err, trust.WrongSuccession)
 		}
 		if got := m.View().Provinces[own].Log.Size; got != 0 {

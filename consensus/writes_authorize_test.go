@@ -79,7 +79,8 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			"nothing at all":                                  {},
 		} {
 			raw := consensustest.Must(transport.Marshal(e))
-			if _, err := target.core.Calls().Table().Serve(t.Context(), liar.id, callForward, raw); codeOf(err) != trust.Malformed {
+			_, err := target.core.Calls().Table().Serve(t.Context(), liar.id, callForward, raw)
+			if codeOf(err) != trust.Malformed {
 				t.Errorf("the leader was handed %s: %v, want %s", name, err, trust.Malformed)
 			}
 		}
@@ -91,7 +92,8 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		if _, err := liar.AppendEvents(ctx, consensustest.Labour, events); err != nil {
 			t.Errorf("AppendEvents() with the authority's token = %v", err)
 		}
-		if err := liar.Cluster().AddJoinToken(WithAccess(t.Context(), "token of "), trust.Digest{1}, now()+60); err != nil {
+		err := liar.Cluster().AddJoinToken(WithAccess(t.Context(), "token of "), trust.Digest{1}, now()+60)
+		if err != nil {
 			t.Errorf("AddJoinToken() with an operator's token = %v", err)
 		}
 	})

@@ -64,7 +64,8 @@ func TestConfirmationReachesTheLimiter(t *testing.T) {
 		})
 		c.begin()
 		m := c.leader()
-		if _, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("one"))); err != nil {
+		_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(1, consensustest.Revoked("one")))
+		if err != nil {
 			t.Fatal(err)
 		}
 		confirmed.Store(1)
@@ -111,7 +112,8 @@ func TestWaitingWritersLeaveRoomOnFollower(t *testing.T) {
 		var ended atomic.Int32
 		for range 2 * transport.MaxConnsPerKind {
 			flood.Go(func() {
-				if _, err := m.AppendEvents(t.Context(), consensustest.Labour, events); err != nil && !errors.Is(err, ErrBusy) {
+				_, err := m.AppendEvents(t.Context(), consensustest.Labour, events)
+				if err != nil && !errors.Is(err, ErrBusy) {
 					t.Errorf("a write of the flood = %v, want nil or ErrBusy", err)
 				}
 				ended.Add(1)

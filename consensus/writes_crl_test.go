@@ -45,11 +45,13 @@ func TestCRLRollback(t *testing.T) {
 			if step.want == "" {
 				number++
 			}
-			if r, refused := trust.AsRefusal(err); (step.want == "") != (err == nil) || (refused && r.Code != step.want) {
+			r, refused := trust.AsRefusal(err)
+			if (step.want == "") != (err == nil) || (refused && r.Code != step.want) {
 				t.Errorf("%s: AppendEvents = %v, want code %q", step.name, err, step.want)
 			}
 		}
-		if _, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{crl("99", "z", now)}); err == nil {
+		_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{crl("99", "z", now)})
+		if err == nil {
 			t.Error("AppendEvents accepts a crl event of an authority")
 		}
 		c.eventually("a head over the batches", func() bool {
@@ -58,12 +60,13 @@ func TestCRLRollback(t *testing.T) {
 		})
 		d := m.ReadTx()
 		defer d.Close()
-		if last, err := d.Events(own, statuslog.CRLAuthority, statuslog.KindCRL, ca); err != nil || len(last) != 1 || last[0].SourceCode != "11" {
+		last, err := d.Events(own, statuslog.CRLAuthority, statuslog.KindCRL, ca)
+		if err != nil || len(last) != 1 || last[0].SourceCode != "11" {
 			t.Errorf("Events of kind crl = %v, %v, want only number 11", last, err)
 		}
 		var subjects []trust.Subject
 		var events []int
-		err := d.Subjects(own, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, entries []statuslog.Entry) error {
+		err = d.Subjects(own, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, entries []statuslog.Entry) error {
 			subjects, events = append(subjects, s), append(events, len(entries))
 			return nil
 		})

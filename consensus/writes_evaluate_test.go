@@ -24,7 +24,8 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 		for _, m := range c.nodes {
 			c.eventually("the list", func() bool { return m.View().Provinces[own].List.Digest == next.Digest })
 			held := m.View().Provinces[own].List
-			if refused := held.Evaluated().Refused; held.Refused != 1 || len(refused) != 1 || refused[0].Code != trust.OverClaim {
+			refused := held.Evaluated().Refused
+			if held.Refused != 1 || len(refused) != 1 || refused[0].Code != trust.OverClaim {
 				t.Errorf("%s refuses %v, want the anchor that claims too much", m.id, refused)
 			}
 		}
@@ -69,7 +70,8 @@ func TestNationalListBringsFindings(t *testing.T) {
 			}
 		})
 		for _, m := range c.nodes {
-			if held := m.View().Provinces[own].List; held.Counting != 0 || held.Refused != before.Counting || len(held.Evaluated().Anchors) != 0 || held.Damage() != nil {
+			held := m.View().Provinces[own].List
+			if held.Counting != 0 || held.Refused != before.Counting || len(held.Evaluated().Anchors) != 0 || held.Damage() != nil {
 				t.Errorf("on %s %d anchors count, want none: the province may not grant their types any more", m.id, held.Counting)
 			}
 		}

@@ -136,7 +136,8 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 				t.Errorf("events of writer %d = %d, %v, want %d", i, len(entries), err, want)
 			}
 		}
-		if _, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("one more")}); err != nil {
+		_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("one more")})
+		if err != nil {
 			t.Errorf("AppendEvents() after them = %v", err)
 		}
 	})

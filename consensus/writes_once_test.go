@@ -105,7 +105,8 @@ func TestAppendOnce(t *testing.T) {
 		leader := c.leader()
 		batch := statuslog.Batch{Province: own, Authority: consensustest.Labour, Number: 3, Time: now(), Operator: true, Events: []statuslog.Event{consensustest.Revoked("a")}}
 		command := &state.AppendEvents{Now: now(), Signed: consensustest.Must(batch.Sign(leader.cfg.OperatorKey)), Parts: []state.Part{{Key: key, Count: 1}}}
-		if reply, err := leader.leader.Proposer.Propose(t.Context(), command); err != nil || reply.Outcome != state.Stale {
+		reply, err := leader.leader.Proposer.Propose(t.Context(), command)
+		if err != nil || reply.Outcome != state.Stale {
 			t.Errorf("proposing under a used key = %+v, %v, want it answered as moved", reply, err)
 		}
 		if got := f.View().Provinces[own].Log.Size; got != 2 {
@@ -269,7 +270,8 @@ func TestOnceSurvives(t *testing.T) {
 			t.Fatal(err)
 		}
 		for n := range uint64(30) {
-			if _, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(n+1, consensustest.Revoked(fmt.Sprint(n)))); err != nil {
+			_, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(n+1, consensustest.Revoked(fmt.Sprint(n))))
+			if err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(200 * time.Millisecond)
@@ -302,7 +304,8 @@ func TestOnceSurvives(t *testing.T) {
 		saved := backupOf(t, m)
 		c.stop(m)
 		m.logs = raft.NewInmemStore()
-		if _, err := repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true, NoOtherProvince: true}); err != nil {
+		_, err = repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true, NoOtherProvince: true})
+		if err != nil {
 			t.Fatal(err)
 		}
 		c.start(m)
@@ -325,10 +328,11 @@ func (m *node) rows(t *testing.T, table byte) int {
 	}
 	defer v.Close()
 	n := 0
-	if err := v.Scan([]byte{table}, []byte{table + 1}, func(_, _ []byte) error {
+	err = v.Scan([]byte{table}, []byte{table + 1}, func(_, _ []byte) error {
 		n++
 		return nil
-	}); err != nil {
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return n
@@ -359,7 +363,8 @@ func TestKeysAreForgotten(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if keys, queue := m.rows(t, 'k'), m.rows(t, 'o'); keys != 3 || queue != 4 {
+		keys, queue := m.rows(t, 'k'), m.rows(t, 'o')
+		if keys != 3 || queue != 4 {
 			t.Errorf("%d keys in %d rows of the queue, want 3 in 4", keys, queue)
 		}
 		anew, err := m.once(t, "old", "a")

@@ -137,7 +137,8 @@ func TestEveryRequestHasARow(t *testing.T) {
 	for body := range unseen {
 		t.Errorf("found no handler of %s: the test looks in the wrong place", body)
 	}
-	if _, err := closedRegistry(Config{}).submit(t.Context(), &state.ResetTime{}); err == nil || !strings.Contains(err.Error(), "no row") {
+	_, err := closedRegistry(Config{}).submit(t.Context(), &state.ResetTime{})
+	if err == nil || !strings.Contains(err.Error(), "no row") {
 		t.Errorf("submit(a command without a row) = %v, want an error about the row", err)
 	}
 }

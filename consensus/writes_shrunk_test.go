@@ -35,7 +35,8 @@ func TestListThatEmptiesItselfIsShown(t *testing.T) {
 		if got := accept(func(l *list.List) { l.Anchors = nil }); !strings.Contains(got, "anchor labour was removed") {
 			t.Errorf("Shrunk after an empty list = %q, want the first anchor that vanished", got)
 		}
-		if got := accept(func(l *list.List) { l.Anchors = whole[1:] }); !strings.Contains(got, "trust list 3 against 1") {
+		got := accept(func(l *list.List) { l.Anchors = whole[1:] })
+		if !strings.Contains(got, "trust list 3 against 1") {
 			t.Errorf("Shrunk after half of it is back = %q, want list 3 compared with list 1", got)
 		}
 		c.stop(c.nodes[0])

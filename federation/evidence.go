@@ -44,7 +44,8 @@ func (f *fetcher) wantsProof(doc *head.Document) bool {
 
 func (f *fetcher) fetchProof(ctx context.Context, source peer.ID, doc *head.Document) error {
 	var reply wire.EvidenceResponse
-	if err := f.net.Request(ctx, source, wire.EvidenceProtocol, &wire.EvidenceRequest{Province: doc.Province, Epoch: doc.Epoch}, &reply); err != nil {
+	err := f.net.Request(ctx, source, wire.EvidenceProtocol, &wire.EvidenceRequest{Province: doc.Province, Epoch: doc.Epoch}, &reply)
+	if err != nil {
 		return err
 	}
 	if len(reply.File) == 0 {

@@ -156,7 +156,8 @@ func (f *fetcher) fetchList(ctx context.Context, c *candidate, entry *national.P
 
 func (f *fetcher) listFrom(ctx context.Context, source peer.ID, entry *national.Province, want trust.Digest) ([]byte, error) {
 	var reply wire.ListResponse
-	if err := f.net.Request(ctx, source, wire.ListProtocol, &wire.ListRequest{Province: entry.Code, Digest: want}, &reply); err != nil {
+	err := f.net.Request(ctx, source, wire.ListProtocol, &wire.ListRequest{Province: entry.Code, Digest: want}, &reply)
+	if err != nil {
 		return nil, err
 	}
 	if len(reply.List) == 0 {

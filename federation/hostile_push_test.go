@@ -127,7 +127,8 @@ func TestWrongAttachmentIsReplaced(t *testing.T) {
 		later(time.Second)
 		w.at[sh].reg.signHead(leaf(0, 10), leaf(1, 10))
 		m := wire.Push{Head: w.at[sh].reg.View().Provinces[sh].Head.Raw, List: []byte("[]"), Leaves: [][]byte{leaf(0, 10), leaf(9, 10)}}
-		if r := w.at[zj].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: w.at[sh].id, Home: sh}, m); r.outcome != wire.Accepted {
+		r := w.at[zj].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: w.at[sh].id, Home: sh}, m)
+		if r.outcome != wire.Accepted {
 			t.Errorf("push with a wrong gift = %d, %v; want accepted", r.outcome, r.err)
 		}
 		w.holds(zj, sh)
@@ -231,7 +232,8 @@ func TestPeerOfALaterProtocol(t *testing.T) {
 		w.at[sh].start()
 		later(time.Second)
 		err := w.at[sh].node.net.WithStream(t.Context(), w.at[zj].id, wire.ExchangeProtocol, func(network.Stream) error { return nil })
-		if want := "only version 2 of this protocol, and this node version 1; install a newer release"; err == nil || !strings.Contains(err.Error(), want) {
+		want := "only version 2 of this protocol, and this node version 1; install a newer release"
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("WithStream() = %v, want %q", err, want)
 		}
 	})

@@ -142,7 +142,8 @@ func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 		thief.addHost()
 		thief.host.SetStreamHandler(wire.OfferProtocol.ID, func(s network.Stream) {
 			for _, proto := range protocols {
-				if got, err := thief.try(w.at[sh], proto, func(s network.Stream) { _ = wire.Write(s, &wire.Summary{}) }); len(got) > 0 || err == nil {
+				got, err := thief.try(w.at[sh], proto, func(s network.Stream) { _ = wire.Write(s, &wire.Summary{}) })
+				if len(got) > 0 || err == nil {
 					t.Errorf("%s during an offer gave %d bytes, %v; want none and an error", proto.ID, len(got), err)
 				}
 			}

@@ -32,7 +32,8 @@ func (n *Node) SubjectKey(ctx context.Context, code trust.Province, digest trust
 
 func (n *Node) subjectKeyFrom(ctx context.Context, id peer.ID, code trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error) {
 	var reply wire.SubjectKeyResponse
-	if err := n.net.Request(ctx, id, wire.SubjectKeyProtocol, &wire.SubjectKeyRequest{Province: code, Digest: digest}, &reply); err != nil {
+	err := n.net.Request(ctx, id, wire.SubjectKeyProtocol, &wire.SubjectKeyRequest{Province: code, Digest: digest}, &reply)
+	if err != nil {
 		return nil, err
 	}
 	if len(reply.Key) == 0 {

@@ -155,7 +155,8 @@ func TestRivalNationalListIsShown(t *testing.T) {
 		second := w.publishNational(func(*national.List) {})
 		w.Chain = w.Chain[:1]
 		rival := w.publishNational(func(l *national.List) { l.Operator = "another" })
-		if err := errors.Join(w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second}), w.at[zj].reg.AcceptNational(t.Context(), [][]byte{rival})); err != nil {
+		err := errors.Join(w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second}), w.at[zj].reg.AcceptNational(t.Context(), [][]byte{rival}))
+		if err != nil {
 			t.Fatal(err)
 		}
 		w.startAll()
@@ -371,7 +372,8 @@ func TestStatus(t *testing.T) {
 		if len(all) != 3 || all[0].Province != sh || all[1].Province != zj || all[2].Province != gd {
 			t.Fatalf("Status() = %+v, want one line each in order of code", all)
 		}
-		if s := all[0]; s.Sequence != 1 || s.Age != 61*time.Second || s.Lag != 0 || s.Source != w.at[sh].id || len(s.Peers) != 1 || !s.Peers[0].Connected {
+		s := all[0]
+		if s.Sequence != 1 || s.Age != 61*time.Second || s.Lag != 0 || s.Source != w.at[sh].id || len(s.Peers) != 1 || !s.Peers[0].Connected {
 			t.Errorf("status of %s = %+v, want sequence 1, 61 s old, from its own connected peer", sh, s)
 		}
 		if !all[1].Local || all[1].Age >= 0 {

@@ -78,7 +78,8 @@ func TestWrongSubjectKey(t *testing.T) {
 				t.Errorf("SubjectKey from a liar = %v, %v, want an error without the key in it", key, err)
 			}
 		}
-		if got := w.at[zj].counted("refusals_total", "province="+string(sh), "code="+string(trust.Contradiction)); got != 2 {
+		got := w.at[zj].counted("refusals_total", "province="+string(sh), "code="+string(trust.Contradiction))
+		if got != 2 {
 			t.Errorf("refusals = %d, want 2", got)
 		}
 		w.at[sh].swallow(wire.SubjectKeyProtocol)

@@ -131,7 +131,8 @@ func TestClockAnHourAhead(t *testing.T) {
 			if got := w.at[at].counted("refusals_total", "code=from-future", "province="+string(gd)); got == 0 {
 				t.Errorf("%s counted no head of %s from the future", at, gd)
 			}
-			if got := w.at[at].counted("refusals_total") - w.at[at].counted("refusals_total", "province="+string(gd)); got != 0 {
+			got := w.at[at].counted("refusals_total") - w.at[at].counted("refusals_total", "province="+string(gd))
+			if got != 0 {
 				t.Errorf("%s counted %d refusals of others, want none", at, got)
 			}
 			if offset, known := w.at[at].node.ClockOffset(); !known || offset.Abs() > time.Second {

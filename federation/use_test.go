@@ -84,7 +84,8 @@ func TestUsesOfOthersAreRefused(t *testing.T) {
 			"of another home":            func(u *wire.Use) { u.Home = gd },
 			"of no home":                 func(u *wire.Use) { u.Home = "650000" },
 		} {
-			if kept, err := w.at[zj].node.SendUses(t.Context(), sh, []wire.Use{sampleUse, changedUse(change)}); err == nil {
+			kept, err := w.at[zj].node.SendUses(t.Context(), sh, []wire.Use{sampleUse, changedUse(change)})
+			if err == nil {
 				t.Errorf("a record %s: %d kept, want an error", name, kept)
 			}
 		}

@@ -47,9 +47,10 @@ func (d *directory) follow(ctx context.Context) error {
 			return err
 		}
 		recovering := r.View().Recovering != nil
-		if err := feature.Together(ctx, follower.Run, func(ctx context.Context) error {
+		err = feature.Together(ctx, follower.Run, func(ctx context.Context) error {
 			return r.Wait(ctx, func(v *registry.View) bool { return (v.Recovering != nil) != recovering })
-		}); err != nil {
+		})
+		if err != nil {
 			<-ctx.Done() // the node or its registry is stopping, and the registry reports why
 		}
 	}

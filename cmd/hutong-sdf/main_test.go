@@ -93,7 +93,8 @@ func TestSecretInTheDevice(t *testing.T) {
 	r := start(t, false)
 	key, file := r.Key(keyclient.RoleClusterSecret)
 	elsewhere := must(r.Sibling(t, keyclient.NodeRoles).Client.Open(file))
-	if a := must(key.DeriveKey("hutong/v1/a")); a != must(elsewhere.DeriveKey("hutong/v1/a")) || a == must(key.DeriveKey("hutong/v1/b")) {
+	a := must(key.DeriveKey("hutong/v1/a"))
+	if a != must(elsewhere.DeriveKey("hutong/v1/a")) || a == must(key.DeriveKey("hutong/v1/b")) {
 		t.Error("a derived key must depend on the purpose and not on the key server")
 	}
 }
@@ -135,7 +136,8 @@ func TestFaultsOfTheDevice(t *testing.T) {
 	for fault, reason := range map[string]string{"pull": "SDF_", "crash": "EOF", "garble": "not match", "other": "not match", "hang": "timeout"} {
 		number++
 		r.during(fault, func() {
-			if err := keyservertest.SignHead(head, "310000", 1, number, 0); !errors.Is(err, unavailable) || !strings.Contains(err.Error(), reason) {
+			err := keyservertest.SignHead(head, "310000", 1, number, 0)
+			if !errors.Is(err, unavailable) || !strings.Contains(err.Error(), reason) {
 				t.Errorf("%s = %v, want unavailable with %q", fault, err, reason)
 			}
 		})

@@ -182,7 +182,8 @@ func TestCompose(t *testing.T) {
 		}
 		province, _, _ := strings.Cut(name, "-")
 		nodes[province]++
-		if want := []string{"${HUTONG_FOLDER}/" + name + ":/etc/hutong:ro", name + ":/var/lib/hutong"}; !slices.Equal(s.Volumes, want) {
+		want := []string{"${HUTONG_FOLDER}/" + name + ":/etc/hutong:ro", name + ":/var/lib/hutong"}
+		if !slices.Equal(s.Volumes, want) {
 			t.Errorf("%s: volumes %q, want %q", name, s.Volumes, want)
 		}
 		if _, named := c.Volumes[name]; !named {

@@ -51,7 +51,8 @@ func TestEvidenceIsVerifiedOffline(t *testing.T) {
 	} {
 		var out, errs bytes.Buffer
 		args := append([]string{"evidence", "--national-list", list}, test.args...)
-		if got := clitest.Run(operate.EvidenceCommand(), args, strings.NewReader(""), &out, &errs); got != test.code || !strings.Contains(out.String(), test.want) {
+		got := clitest.Run(operate.EvidenceCommand(), args, strings.NewReader(""), &out, &errs)
+		if got != test.code || !strings.Contains(out.String(), test.want) {
 			t.Errorf("%s: exit code %d with %q and %q, want %d with %q", test.name, got, out.String(), errs.String(), test.code, test.want)
 		}
 	}

@@ -69,7 +69,8 @@ func TestExamplesParse(t *testing.T) {
 	for name, line := range examplesByName() {
 		_, words, _ := strings.Cut(line, "hutong ")
 		words, _, _ = strings.Cut(words, " > ")
-		if err := parseCommandLine(words); err != nil && (onlyParsed[name] != "" || !strings.Contains(err.Error(), "no such file")) {
+		err := parseCommandLine(words)
+		if err != nil && (onlyParsed[name] != "" || !strings.Contains(err.Error(), "no such file")) {
 			t.Errorf("%s: %v", line, err) // some flags read their file at once, which only a story has
 		}
 	}

@@ -40,7 +40,8 @@ func TestHelpInChinese(t *testing.T) {
 			t.Fatalf("%s has no help: %v", c.CommandPath(), err)
 		}
 		for line := range strings.Lines(out.String()) {
-			if isExample := strings.Contains(c.Example+"\n", line); !isExample && (!translated.MatchString(line) || strings.Contains(line, " the ")) {
+			isExample := strings.Contains(c.Example+"\n", line)
+			if !isExample && (!translated.MatchString(line) || strings.Contains(line, " the ")) {
 				t.Errorf("%s: %s", c.CommandPath(), line)
 			}
 		}

@@ -183,7 +183,8 @@ func (j *journey) verifyAll() {
 		for _, a := range j.pki.Authorities {
 			command += " " + licenceOf(a, n+1)
 		}
-		if out := j.expect(j.person("Zhejiang"), command, n/2, ""); strings.Count(out, "\n"+want+"\n") != len(j.pki.Authorities) {
+		out := j.expect(j.person("Zhejiang"), command, n/2, "")
+		if strings.Count(out, "\n"+want+"\n") != len(j.pki.Authorities) {
 			j.Fatalf("want licence %d of every authority to be %s:\n%s", n+1, want, out)
 		}
 	}

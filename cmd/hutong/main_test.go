@@ -110,7 +110,8 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		},
 		// code N PROGRAM ARG…: runs it and wants exit code N.
 		"code": func(ts *testscript.TestScript, _ bool, args []string) {
-			if want, got := number(ts, args[0]), exitOf(ts.Exec(args[1], args[2:]...)); got != want {
+			want, got := number(ts, args[0]), exitOf(ts.Exec(args[1], args[2:]...))
+			if got != want {
 				ts.Fatalf("%v: exit code %d, want %d\n%s%s", args[1:], got, want, ts.ReadFile("stdout"), ts.ReadFile("stderr"))
 			}
 		},

@@ -151,11 +151,13 @@ func (n *names) faults(page string) (faults []string) {
 		}
 	}
 	for _, m := range codeSpan.FindAllStringSubmatch(page, -1) {
-		if name := singleName.FindString(m[1]); name != "" && !n.words[name] &&
+		name := singleName.FindString(m[1])
+		if name != "" && !n.words[name] &&
 			!n.words[strings.TrimPrefix(name, metricPrefix)] && !n.words[strings.TrimPrefix(name, "hutong_")] {
 			faults = append(faults, "nothing is named "+name)
 		}
-		if name := m[1]; !slices.Contains(headMembers, name) &&
+		name = m[1]
+		if !slices.Contains(headMembers, name) &&
 			dottedName.MatchString(name) && !fileName.MatchString(name) && isSetting(name[:strings.Index(name, ".")]) && !isSetting(name) {
 			faults = append(faults, "there is no setting "+name)
 		}

@@ -84,7 +84,8 @@ func eachWrongName(root *cobra.Command, text string, report func(line int, fault
 				continue
 			}
 			mentions++
-			if fault := wrongName(root, words, strings.HasSuffix(before, "`") || strings.TrimLeft(before, " \t$") == ""); fault != "" {
+			fault := wrongName(root, words, strings.HasSuffix(before, "`") || strings.TrimLeft(before, " \t$") == "")
+			if fault != "" {
 				report(i+1, fault)
 			}
 		}

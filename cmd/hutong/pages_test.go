@@ -155,7 +155,8 @@ func scriptOf(page string) (script string, shown []string, err error) {
 	var b, files strings.Builder
 	var jobs []bool // of the background: whether each still runs
 	for _, block := range pageBlock.FindAllStringSubmatch(page, -1) {
-		switch language, text := block[1], block[2]; language {
+		language, text := block[1], block[2]
+		switch language {
 		case "text":
 			fmt.Fprintf(&b, "shows %d\n", len(shown))
 			shown = append(shown, text)

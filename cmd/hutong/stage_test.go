@@ -123,7 +123,8 @@ func (s *stage) offer(p *person) {
 }
 
 func (s *stage) carry(p *person, name string) {
-	if from, to := s.newest[name], filepath.Join(p.dir, name); from != "" && from != to {
+	from, to := s.newest[name], filepath.Join(p.dir, name)
+	if from != "" && from != to {
 		content := trusttest.Must(os.ReadFile(from))
 		s.must(os.MkdirAll(filepath.Dir(to), 0o700))
 		s.must(os.WriteFile(to, content, 0o600))
@@ -135,7 +136,8 @@ func (s *stage) carry(p *person, name string) {
 func (s *stage) play(who, text string) {
 	blocks := pageBlock.FindAllStringSubmatch(s.addresses.Replace(text), -1)
 	for i, block := range blocks {
-		switch language, content := block[1], block[2]; language {
+		language, content := block[1], block[2]
+		switch language {
 		case "text", "bash":
 		case "sh":
 			lines, shown := strings.Split(strings.TrimSpace(content), "\n"), ""
@@ -317,7 +319,8 @@ func (s *stage) start(p *person, command string, env ...string) {
 	s.Cleanup(func() {
 		j.Process.Kill()
 		<-j.ended
-		if text := log.String(); s.Failed() {
+		text := log.String()
+		if s.Failed() {
 			s.Logf("the end of the log of %s:\n%s", p.name, text[max(0, len(text)-4000):])
 		}
 	})

@@ -22,7 +22,8 @@ func nodeTomorrow() {
 	cfg, err := config.Load(os.Args[1])
 	if err == nil {
 		var n *node.Node
-		if n, err = node.OpenIn(node.Environment{Clock: tomorrow}, cfg, slog.New(slog.NewJSONHandler(os.Stderr, nil))); err == nil {
+		n, err = node.OpenIn(node.Environment{Clock: tomorrow}, cfg, slog.New(slog.NewJSONHandler(os.Stderr, nil)))
+		if err == nil {
 			err = n.Run(ctx)
 		}
 	}

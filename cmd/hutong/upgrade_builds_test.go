@@ -159,7 +159,8 @@ func buildOld(t *testing.T) (program, verifier string) {
 
 func checkVersion(t *testing.T, program, want string) {
 	t.Helper()
-	if got := runIn(t, ".", program, "version", "-o", "json"); !strings.Contains(got, fmt.Sprintf(`"version":%q`, want)) {
+	got := runIn(t, ".", program, "version", "-o", "json")
+	if !strings.Contains(got, fmt.Sprintf(`"version":%q`, want)) {
 		t.Fatalf("%s version = %s, want %s", filepath.Base(program), got, want)
 	}
 }

@@ -92,7 +92,8 @@ func (u *upgrade) compareReaders(when, writer string) {
 				"status members --token-file operator.token", "status federation --token-file operator.token", "status evidence --out evidence.json",
 				"issuer show --dir police --token-file police.token", "verify --batch " + files[0],
 			} {
-				if _, err := u.try(u.t.Context(), program, append(strings.Fields(line), "--node", n.URL())...); err != nil {
+				_, err := u.try(u.t.Context(), program, append(strings.Fields(line), "--node", n.URL())...)
+				if err != nil {
 					u.t.Error(err)
 				}
 			}
@@ -228,7 +229,8 @@ func (u *upgrade) checkAddition(what string, data []byte, want bool) {
 // haveRevoked returns an error unless n calls all credentials invalid.
 func haveRevoked(ctx context.Context, n *localnet.Node, credentials []verdict.Request) error {
 	for i, in := range credentials {
-		if v, err := n.Client.Verify(ctx, verdict.Request{Credential: in.Credential}); err != nil || v.Result != verdict.Invalid {
+		v, err := n.Client.Verify(ctx, verdict.Request{Credential: in.Credential})
+		if err != nil || v.Result != verdict.Invalid {
 			return fmt.Errorf("%s lacks revocation %d: %v", n.Name, i, err)
 		}
 	}

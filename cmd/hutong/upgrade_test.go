@@ -85,7 +85,8 @@ func TestRollingUpgrade(t *testing.T) {
 	files := fingerprints(t, first.DataDir())
 	old := u.command(t.Context(), u.old, "node", "run", "--config", first.ConfigFile)
 	old.Env = append(old.Env, first.Env...)
-	if out, err := old.CombinedOutput(); old.ProcessState.ExitCode() != consensus.ExitNewer {
+	out, err := old.CombinedOutput()
+	if old.ProcessState.ExitCode() != consensus.ExitNewer {
 		t.Errorf("the old release on newer data: %v, want exit code %d\n%s", err, consensus.ExitNewer, out)
 	}
 	if !maps.Equal(files, fingerprints(t, first.DataDir())) {

@@ -81,10 +81,12 @@ func TestRecordsInABackup(t *testing.T) {
 			},
 		}, log))
 		file := out.Bytes()
-		if label, err := Verify(bytes.NewReader(file)); err != nil || label.RecordsMissing != "n2" || bytes.Contains(file, records[:99]) != (keys == nil) {
+		label, err := Verify(bytes.NewReader(file))
+		if err != nil || label.RecordsMissing != "n2" || bytes.Contains(file, records[:99]) != (keys == nil) {
 			t.Errorf("Verify = %+v, %v, want n2 missing, and readable records only without a key", label, err)
 		}
-		if got, err := io.ReadAll(trusttest.Must(OpenRecords(bytes.NewReader(file), keys))); err != nil || !bytes.Equal(got, records) {
+		got, err := io.ReadAll(trusttest.Must(OpenRecords(bytes.NewReader(file), keys)))
+		if err != nil || !bytes.Equal(got, records) {
 			t.Errorf("OpenRecords gives %d bytes, %v, want %d", len(got), err, len(records))
 		}
 		if _, archive, err := Open(bytes.NewReader(file), keys, false); err != nil || s.Restore(archive) != nil {

@@ -46,7 +46,8 @@ func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspe
 		return Inspection{}, fmt.Errorf("undoing an interrupted recovery: %w", err)
 	}
 	return inspect(cfg, func(servers []raft.Server) error {
-		if err := cmp.Or(how.check(cfg.NodeID, replica.IDs(servers)), checkSilent(ctx, cfg.NodeID, servers, ErrRecover)); err != nil {
+		err := cmp.Or(how.check(cfg.NodeID, replica.IDs(servers)), checkSilent(ctx, cfg.NodeID, servers, ErrRecover))
+		if err != nil {
 			return err
 		}
 		files, before, copied := cfg.Disk(), cfg.Dir+datadir.BeforeRecover, cfg
@@ -91,7 +92,8 @@ func replaceDir(files vfs.FS, from, to string) error {
 // check requires Lost to name exactly the other members, which shows that the operator knows them.
 func (how RecoverOptions) check(self string, ids []string) error {
 	others := replica.Without(ids, self)
-	switch unknown, unnamed := replica.Without(how.Lost, ids...), replica.Without(others, how.Lost...); {
+	unknown, unnamed := replica.Without(how.Lost, ids...), replica.Without(others, how.Lost...)
+	switch {
 	case !slices.Contains(ids, self):
 		return fmt.Errorf("%w: %s is not in the latest configuration of its own log; it was removed or never admitted", ErrRecover, self)
 	case slices.Contains(how.Lost, self):
@@ -131,18 +133,20 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 	if err := cfg.Disk().RemoveAll(cfg.Dir); err != nil {
 		return err
 	}
-	if err := store.CopyDir(cfg.Disk(), from, cfg.Dir, func(name string) bool { return name == disk.ReserveFile }); err != nil {
+	err := store.CopyDir(cfg.Disk(), from, cfg.Dir, func(name string) bool { return name == disk.ReserveFile })
+	if err != nil {
 		return err
 	}
 	self, _ := replica.Find(cfg.Servers(), cfg.NodeID)
 	alone := raft.Configuration{Servers: []raft.Server{self}}
 	_, offline := raft.NewInmemTransport(self.Address)
-	err := withReplica(cfg, func(core *replica.Replica, _ *datadir.Dir) error {
+	err = withReplica(cfg, func(core *replica.Replica, _ *datadir.Dir) error {
 		if err := core.CheckLog(); err != nil {
 			return err
 		}
 		fsm := recoveryFSM{core.FSM(), func() error { return how.mark(cfg, core, alone) }}
-		if err := cmp.Or(raft.RecoverCluster(cfg.Raft(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone), core.Supervisor().Failure()); err != nil {
+		err := cmp.Or(raft.RecoverCluster(cfg.Raft(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone), core.Supervisor().Failure())
+		if err != nil {
 			return err
 		}
 		const unlimited = 1 << 30

@@ -168,7 +168,8 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 	if err := cmp.Or(err, how.checkSelf(cfg, next.Servers)); err != nil {
 		return err
 	}
-	if _, unknown := replica.Find(at.Configuration.Servers, cfg.NodeID); unknown != nil && how.CheckNewNode != nil && !how.NoOtherProvince {
+	_, unknown := replica.Find(at.Configuration.Servers, cfg.NodeID)
+	if unknown != nil && how.CheckNewNode != nil && !how.NoOtherProvince {
 		if err := how.CheckNewNode(view); err != nil {
 			return fmt.Errorf("%w: %w", ErrRestore, err)
 		}
@@ -180,7 +181,8 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 	replica.SetMembers(b, label.Index, raft.EncodeConfiguration(next))
 	err = state.MarkRecovering(b, view, label.Made, fmt.Sprintf("its state was restored from a backup of %s", label.Made), how.NoOtherProvince)
 	err = cmp.Or(err, state.MarkSettingsRestored(b, label.Made))
-	if err := cmp.Or(err, state.ForgetIncarnations(b), checkNotRemoved(b, replica.IDs(next.Servers)), state.MarkGone(b, gone)); err != nil {
+	err = cmp.Or(err, state.ForgetIncarnations(b), checkNotRemoved(b, replica.IDs(next.Servers)), state.MarkGone(b, gone))
+	if err != nil {
 		b.Drop()
 		return err
 	}
@@ -299,7 +301,8 @@ func rollback(current, next *registry.View) string {
 		return fmt.Sprintf("it would lower the national list below %d", current.National.Sequence)
 	}
 	for _, code := range current.Codes() {
-		switch c, n := current.Provinces[code], cmp.Or(next.Provinces[code], &registry.Province{}); {
+		c, n := current.Provinces[code], cmp.Or(next.Provinces[code], &registry.Province{})
+		switch {
 		case c.Head != nil && (n.Head == nil || n.Head.Epoch < c.Head.Epoch || (n.Head.Epoch == c.Head.Epoch && n.Head.Sequence < c.Head.Sequence)):
 			return fmt.Sprintf("it would lower the head of %s below %d of epoch %d", code, c.Head.Sequence, c.Head.Epoch)
 		case c.List != nil && (n.List == nil || (n.List.Epoch == c.List.Epoch && n.List.Number < c.List.Number)):

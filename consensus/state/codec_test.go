@@ -61,7 +61,8 @@ func TestReplyRoundTrip(t *testing.T) {
 	}
 	wrong := Reply{Outcome: NumberWrong, Detail: "A", Got: 3, Expected: 2}.Err()
 	var number *NumberError
-	if refusal, ok := trust.AsRefusal(wrong); !ok || refusal.Code != trust.WrongNumber || !errors.As(wrong, &number) || number.Expected != 2 {
+	refusal, ok := trust.AsRefusal(wrong)
+	if !ok || refusal.Code != trust.WrongNumber || !errors.As(wrong, &number) || number.Expected != 2 {
 		t.Errorf("Err() = %v, want a NumberError that expects 2 and a refusal", wrong)
 	}
 }

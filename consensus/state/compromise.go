@@ -76,7 +76,8 @@ func (m *Machine) rollBackCompromised(b *store.Batch, n *national.Document) erro
 		if !listed || !entry.InCompromisedEpoch() {
 			continue
 		}
-		if old, _ := m.national.list.Province(p.code); old != nil && old.Compromised != nil && *old.Compromised == *entry.Compromised {
+		old, _ := m.national.list.Province(p.code)
+		if old != nil && old.Compromised != nil && *old.Compromised == *entry.Compromised {
 			continue
 		}
 		if err := rollBack(b, p, entry.Compromised, p.code == m.own); err != nil {

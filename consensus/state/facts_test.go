@@ -61,7 +61,8 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	}
 
 	next := w.NextNational(func(l *national.List) { l.Operator = "another name" })
-	if after := apply(&AcceptNational{Now: consensustest.Start, Raws: unsigned(next), Before: first.Digest}, Applied); after.Provinces[own].List != held {
+	after := apply(&AcceptNational{Now: consensustest.Start, Raws: unsigned(next), Before: first.Digest}, Applied)
+	if after.Provinces[own].List != held {
 		t.Error("a national list that changes nothing of what was found out about a trust list replaced it")
 	}
 	last := w.NextNational(func(l *national.List) {
@@ -81,7 +82,8 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	apply(change, Stale)
 	change.Findings[0].List = doc.Digest
 	v := apply(change, Applied)
-	if got := v.Provinces[own].List; got.InputDigest != again.Findings.InputDigest || got.Counting != again.Findings.Counting || got.Refused == 0 {
+	got := v.Provinces[own].List
+	if got.InputDigest != again.Findings.InputDigest || got.Counting != again.Findings.Counting || got.Refused == 0 {
 		t.Errorf("%d anchors count and %d do not, want %d and %d, as the leader found out anew", got.Counting, got.Refused, again.Findings.Counting, again.Findings.Refused)
 	}
 	change.Before = first.Digest

@@ -54,7 +54,8 @@ func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHear
 func (r *replicas) checkReload() {
 	r.t.Helper()
 	r.checkEqual("after issuer heartbeats")
-	if got, want := r.all[1].View().Provinces[consensustest.Own].OwnHeartbeats, r.own().OwnHeartbeats; !reflect.DeepEqual(got, want) {
+	got, want := r.all[1].View().Provinces[consensustest.Own].OwnHeartbeats, r.own().OwnHeartbeats
+	if !reflect.DeepEqual(got, want) {
 		r.t.Errorf("signs after a restart = %+v, want %+v", got, want)
 	}
 }
@@ -107,10 +108,11 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 			if table == 'a' { // the ring of digests, which every entry writes to
 				continue
 			}
-			if err := v.Scan([]byte{table}, []byte{table + 1}, func(key, value []byte) error {
+			err := v.Scan([]byte{table}, []byte{table + 1}, func(key, value []byte) error {
 				bytes += len(key) + len(value)
 				return nil
-			}); err != nil {
+			})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -174,7 +176,8 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 			r.apply(r.heartbeatCommand(police, later))
 			c.happen(r)
 			r.checkReload()
-			if reply := r.try(replay); (reply.Code == Conflict) != c.labour || r.heartbeat(labour).Overdue != c.labour || r.heartbeat(police).Overdue != c.police {
+			reply := r.try(replay)
+			if (reply.Code == Conflict) != c.labour || r.heartbeat(labour).Overdue != c.labour || r.heartbeat(police).Overdue != c.police {
 				t.Errorf("replay: %+v; police %+v, want overdue %t; labour %+v, want overdue %t", reply, r.heartbeat(police), c.police, r.heartbeat(labour), c.labour)
 			}
 			r.apply(r.heartbeatCommand(labour, later+2))

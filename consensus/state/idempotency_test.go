@@ -35,10 +35,11 @@ func TestKeysAreBounded(t *testing.T) {
 		t.Helper()
 		b := s.NewBatch()
 		defer b.Drop()
-		if err := b.Scan([]byte{table}, []byte{table + 1}, func(_, _ []byte) error {
+		err := b.Scan([]byte{table}, []byte{table + 1}, func(_, _ []byte) error {
 			n++
 			return nil
-		}); err != nil {
+		})
+		if err != nil {
 			t.Fatal(err)
 		}
 		return n

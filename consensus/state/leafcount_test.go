@@ -43,10 +43,11 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{p.Batch(held.Log.Size+1, consensustest.Revoked("meanwhile"))}})
 	metadata := map[string][]byte{}
 	first, last := store.LeafMetadataKey(code, 0), store.LeafMetadataKey(code, held.Log.Size)
-	if err := v.Scan(first, last, func(key, value []byte) error {
+	err := v.Scan(first, last, func(key, value []byte) error {
 		metadata[string(key)] = append([]byte(nil), value...)
 		return nil
-	}); err != nil {
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	b := m.store.NewBulkBatch()

@@ -44,7 +44,8 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 		for i, s := range p.stores {
 			b := s.NewBatch()
 			b.Set(store.TokenKey(sm3.Sum(nil)), encode(1))
-			if err := cmp.Or(storeProposal(b, proposal, trust.Digest{}), MarkRecovering(b, &registry.View{}, since, "restored", true), b.Commit()); err != nil {
+			err := cmp.Or(storeProposal(b, proposal, trust.Digest{}), MarkRecovering(b, &registry.View{}, since, "restored", true), b.Commit())
+			if err != nil {
 				t.Fatal(err)
 			}
 			p.load(i)

@@ -134,10 +134,11 @@ func TestSubjectsWithOneKey(t *testing.T) {
 		want[revoked] = append(want[revoked], r.revoke(twins[revoked]).Entries(uint64(step+1), later)...)
 		v, p := r.read()
 		scanned := map[trust.Subject][]statuslog.Entry{}
-		if err := Subjects(v, p, kind, trust.Subject{}, func(s trust.Subject, entries []statuslog.Entry) error {
+		err := Subjects(v, p, kind, trust.Subject{}, func(s trust.Subject, entries []statuslog.Entry) error {
 			scanned[s] = slices.Clone(entries)
 			return nil
-		}); err != nil {
+		})
+		if err != nil {
 			t.Fatal(err)
 		}
 		for i, s := range twins {
@@ -159,7 +160,8 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 	r := newReplicas(t, 1, 0)
 	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, statuslog.MaxHistory)...)
 	v, p := r.read()
-	if got, err := Events(v, p, "", statuslog.KindCredential, numbered(1)); err != nil || len(got) != statuslog.MaxHistory {
+	got, err := Events(v, p, "", statuslog.KindCredential, numbered(1))
+	if err != nil || len(got) != statuslog.MaxHistory {
 		t.Fatalf("Events() = %d events, %v, want %d", len(got), err, statuslog.MaxHistory)
 	}
 	r.revoke(slices.Repeat([]trust.Subject{numbered(1)}, 3*partEvents)...)
@@ -205,7 +207,8 @@ func FuzzReadPart(f *testing.F) {
 	StoreLeaf("", leaf, leaf.Marshal(), consensustest.Must(statuslog.ReadBatch(signed)), func(_, value []byte) { f.Add(value, uint32(1)) })
 	f.Fuzz(func(t *testing.T, value []byte, index uint32) {
 		if p, err := readPart(value); err == nil {
-			if e, err := p.entry(statuslog.EventRef{Index: index}); err == nil && !bytes.Contains(p.piece, e.Subject[:]) {
+			e, err := p.entry(statuslog.EventRef{Index: index})
+			if err == nil && !bytes.Contains(p.piece, e.Subject[:]) {
 				t.Errorf("entry() = subject %s, which the part lacks", e.Subject)
 			}
 		}
@@ -234,7 +237,8 @@ func TestSurveyAgreesWithLookUps(t *testing.T) {
 	for err == errEnough {
 		err = survey.Continue(v, &p, pay, func(got []statuslog.Entry) {
 			s := got[0].Subject
-			if want := consensustest.Must(Events(v, &p, "", statuslog.KindCredential, s)); seen[s] || !slices.Equal(got, want) {
+			want := consensustest.Must(Events(v, &p, "", statuslog.KindCredential, s))
+			if seen[s] || !slices.Equal(got, want) {
 				t.Errorf("subject %s (seen before: %v) has %+v, want %+v", s, seen[s], got, want)
 			}
 			seen[s] = true

@@ -159,7 +159,8 @@ func decideProposal(_ *Machine, b *store.Batch, c *DecideProposal) error {
 	} else if !found {
 		return trust.Refuse(Conflict, "the proposal does not exist")
 	}
-	switch from, to := p.StatusAt(c.Now), c.Status; {
+	from, to := p.StatusAt(c.Now), c.Status
+	switch {
 	case from == to, from == ProposalRecorded && to == ProposalApproved:
 		return nil
 	case from != ProposalPending || (to != ProposalApproved && to != ProposalRejected):

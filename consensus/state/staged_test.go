@@ -31,7 +31,8 @@ func TestBadSignaturesAreVerifiedOnce(t *testing.T) {
 	for range 3 { // lists
 		v := consensustest.Must(r.all[0].store.View())
 		defer v.Close()
-		if now := consensustest.Must(NowVerifiable(v, r.all[0].View().Provinces[p.Code], &doc.List, &bad)); len(now) > 0 {
+		now := consensustest.Must(NowVerifiable(v, r.all[0].View().Provinces[p.Code], &doc.List, &bad))
+		if len(now) > 0 {
 			t.Errorf("leaves %v verify, want none", now)
 		}
 	}

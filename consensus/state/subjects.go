@@ -169,7 +169,8 @@ func (s *CredentialScan) readLog(v store.Reader, p *registry.Province, pay func(
 		}
 		entries := signed.Entries(leaf.Position, leaf.Recorded)
 		for i := range entries {
-			if word, bit := bitOf(entries[i].Ref); entries[i].Kind == statuslog.KindCredential && s.visited[word]&bit == 0 && visible(p, &entries[i]) {
+			word, bit := bitOf(entries[i].Ref)
+			if entries[i].Kind == statuslog.KindCredential && s.visited[word]&bit == 0 && visible(p, &entries[i]) {
 				f(entries[i : i+1])
 			}
 		}

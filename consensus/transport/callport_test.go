@@ -78,12 +78,14 @@ func TestCallOutcomes(t *testing.T) {
 			}
 		}
 		_, err := c.say(t.Context(), "refuse")
-		if refusal, _ := trust.AsRefusal(err); refusal == nil || *refusal != (trust.Refusal{Code: trust.KeyReused, Detail: "as asked for 拒绝"}) {
+		refusal, _ := trust.AsRefusal(err)
+		if refusal == nil || *refusal != (trust.Refusal{Code: trust.KeyReused, Detail: "as asked for 拒绝"}) {
 			t.Errorf("say(refuse) = %v, want the refusal itself", err)
 		}
 		for said, says := range map[string]string{"fail": "no luck", "long": "bytes"} {
 			_, err := c.say(t.Context(), said)
-			if _, refused := trust.AsRefusal(err); err == nil || refused || errors.Is(err, ErrNotReached) || !strings.Contains(err.Error(), says) {
+			_, refused := trust.AsRefusal(err)
+			if err == nil || refused || errors.Is(err, ErrNotReached) || !strings.Contains(err.Error(), says) {
 				t.Errorf("say(%s) = %v, want an error with %q whose effect is not known", said, err, says)
 			}
 		}
@@ -240,7 +242,8 @@ func TestRemovedNodeIsNotServed(t *testing.T) {
 	})
 	table.Exclude(func(id string) bool { return id == removed })
 	for _, removed = range []string{"b", "a"} {
-		if _, err := table.Serve(t.Context(), "a", "count", []byte{0x80}); served != 1 || (err != nil) != (removed == "a") {
+		_, err := table.Serve(t.Context(), "a", "count", []byte{0x80})
+		if served != 1 || (err != nil) != (removed == "a") {
 			t.Errorf("after the removal of %s: Serve(a) = %v with %d calls served, want 1", removed, err, served)
 		}
 	}

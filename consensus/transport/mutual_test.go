@@ -91,7 +91,8 @@ func TestMutualRefuses(t *testing.T) {
 				{ID: "n1", Address: raft.ServerAddress(good.Listener.Addr().String())},
 				{ID: "n2", Address: raft.ServerAddress(bad.Listener.Addr().String())},
 			}
-			if err, _ := talk(t, good, bad); !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), test.says) {
+			err, _ := talk(t, good, bad)
+			if !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), test.says) {
 				t.Errorf("Dial(a node with %s) = %v, want ErrWrongPeer with %q", test.name, err, test.says)
 			}
 			dialled, accepted := talk(t, bad, good)

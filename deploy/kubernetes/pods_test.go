@@ -84,7 +84,8 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 		passes(container.StartupProbe, pod) // the first pod is alone and not ready, and must not be killed for that
 		passes(container.LivenessProbe, pod)
 	}
-	if out := run(t, "docker", "exec", id+pods[0], "/hutong", "node", "run", "--config", "/etc/hutong/hutong-0/node.yaml", "--check", "-o", "json"); strings.Contains(out, "warnings") {
+	out := run(t, "docker", "exec", id+pods[0], "/hutong", "node", "run", "--config", "/etc/hutong/hutong-0/node.yaml", "--check", "-o", "json")
+	if strings.Contains(out, "warnings") {
 		t.Errorf("the check of a pod's files = %s, want no passphrase beside the keys", out)
 	}
 	passes(container.ReadinessProbe, pods...)
@@ -124,7 +125,8 @@ func (s podSpec) flags(t *testing.T, pod string, secrets []secret) []string {
 
 // remove removes a container. After a failure it shows the end of its log.
 func remove(t *testing.T, name string) {
-	if log, _ := exec.Command("docker", "logs", "--tail", "10", name).CombinedOutput(); t.Failed() {
+	log, _ := exec.Command("docker", "logs", "--tail", "10", name).CombinedOutput()
+	if t.Failed() {
 		t.Logf("%s:\n%s", name, log)
 	}
 	run(t, "docker", "rm", "-f", name)

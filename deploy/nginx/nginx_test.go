@@ -167,7 +167,8 @@ func TestBehindNginx(t *testing.T) {
 		c := nginx.client()
 		t.Run(name+"/photo", func(t *testing.T) {
 			file := photo(code)
-			if v, err := c.Verify(ctx, verdict.Request{Credential: file}); err != nil || v.Result != verdict.Valid || len(file) < 4<<20 {
+			v, err := c.Verify(ctx, verdict.Request{Credential: file})
+			if err != nil || v.Result != verdict.Valid || len(file) < 4<<20 {
 				t.Errorf("Verify(a photo of %d bytes) = %+v, %v, want valid", len(file), v, err)
 			}
 		})
@@ -186,7 +187,8 @@ func TestBehindNginx(t *testing.T) {
 		})
 		t.Run(name+"/address filter", func(t *testing.T) {
 			for _, claimed := range []string{"", workstation, "127.0.0.1", workstation + ", 127.0.0.1"} {
-				if got := nginx.get(stranger, "/v1/node", "X-Forwarded-For", claimed).StatusCode; got != http.StatusForbidden {
+				got := nginx.get(stranger, "/v1/node", "X-Forwarded-For", claimed).StatusCode
+				if got != http.StatusForbidden {
 					t.Errorf("a stranger who claims to be %q gets %d, want 403", claimed, got)
 				}
 			}
@@ -202,7 +204,8 @@ func TestBehindNginx(t *testing.T) {
 				pushed <- err
 			}()
 			page, err := feed.Page(ctx, next, api.MaxFeedWait)
-			if err := errors.Join(err, <-pushed); err != nil || len(page.Changes) != 1 || page.Changes[0].Subject != event.Subject {
+			err = errors.Join(err, <-pushed)
+			if err != nil || len(page.Changes) != 1 || page.Changes[0].Subject != event.Subject {
 				t.Errorf("Page() = %+v, %v, want the revocation", page, err)
 			}
 		})
@@ -217,7 +220,8 @@ func TestBehindNginx(t *testing.T) {
 			return trusttest.Must(client.New(root.URL, client.Config{HTTP: line}))
 		}
 		lines.Go(func() { // about 35 s, which is more than any limit of a whole request
-			if v, err := over(1000).VerifyAs(signing, client.ByCertificate, verdict.Request{Credential: file}); err != nil || v.Result != verdict.Valid {
+			v, err := over(1000).VerifyAs(signing, client.ByCertificate, verdict.Request{Credential: file})
+			if err != nil || v.Result != verdict.Valid {
 				t.Errorf("VerifyAs(a photo at 1 Mbit/s) = %+v, %v, want valid", v, err)
 			}
 		})
@@ -237,7 +241,8 @@ func TestBehindNginx(t *testing.T) {
 	t.Run("batch of the command line", func(t *testing.T) {
 		cmd := exec.Command(tier.Program(t), "verify", "--batch", "-", "--node", below.URL, "--cacert", below.Certificate)
 		cmd.Stdin, cmd.Env = strings.NewReader(batch), append(os.Environ(), "HUTONG_LANG=en")
-		if out, err := cmd.CombinedOutput(); err != nil || !strings.HasPrefix(string(out), "30000 lines: 30000 valid,") {
+		out, err := cmd.CombinedOutput()
+		if err != nil || !strings.HasPrefix(string(out), "30000 lines: 30000 valid,") {
 			t.Errorf("hutong verify --batch: %v\n%.500s", err, out)
 		}
 	})
@@ -251,7 +256,8 @@ func TestBehindNginx(t *testing.T) {
 		wantValid(t, trusttest.Must(root.client().VerifyBatch(ctx, verdict.Request{}, strings.NewReader(code))), 1)
 	})
 	t.Run("no query in the log", func(t *testing.T) {
-		if log := string(trusttest.Must(os.ReadFile(below.AccessLog))); !strings.Contains(log, "/v1/feed/") || strings.Contains(log, "after=") {
+		log := string(trusttest.Must(os.ReadFile(below.AccessLog)))
+		if !strings.Contains(log, "/v1/feed/") || strings.Contains(log, "after=") {
 			t.Errorf("the access log is\n%.2000s", log)
 		}
 	})
@@ -280,7 +286,8 @@ func TestRateLimitBehindNginx(t *testing.T) {
 	for i := range burst + 10 {
 		req := trusttest.Must(http.NewRequest(http.MethodHead, nginx.URL+"/v1/node", nil))
 		req.Header.Set("X-Forwarded-For", fmt.Sprintf("127.0.0.%d", i%4))
-		if resp := trusttest.Must(c.Do(req)); resp.Body.Close() == nil && resp.StatusCode != http.StatusTooManyRequests {
+		resp := trusttest.Must(c.Do(req))
+		if resp.Body.Close() == nil && resp.StatusCode != http.StatusTooManyRequests {
 			served++
 		}
 	}

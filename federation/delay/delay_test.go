@@ -16,7 +16,8 @@ func TestSleep(t *testing.T) {
 		if err := Sleep(ctx, time.Second); err != nil || time.Since(start) != time.Second {
 			t.Errorf("Sleep(1s) = %v after %v, want nil after 1s", err, time.Since(start))
 		}
-		if err := Sleep(ctx, time.Hour); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 3*time.Second {
+		err := Sleep(ctx, time.Hour)
+		if !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 3*time.Second {
 			t.Errorf("Sleep(1h) = %v after %v, want the context's error after 3s", err, time.Since(start))
 		}
 	})
@@ -27,7 +28,8 @@ func TestBackoffKeepsItsBounds(t *testing.T) {
 		pauses := Backoff(first, 5*time.Second)
 		for range 1000 {
 			for i, n := range seconds {
-				if got, most := pauses.NextBackOff(), n*time.Second; got > most || got <= most*3/4 {
+				got, most := pauses.NextBackOff(), n*time.Second
+				if got > most || got <= most*3/4 {
 					t.Fatalf("pause %d of Backoff(%v, 5s) = %v, want the last quarter of %v", i, first, got, most)
 				}
 			}

@@ -171,7 +171,8 @@ func (d *Directory) list(ctx context.Context) error {
 			continue
 		}
 		delete(d.files, file)
-		if d.copies[f.name] = slices.DeleteFunc(d.copies[f.name], func(c *listed) bool { return c == f }); len(d.copies[f.name]) == 0 {
+		d.copies[f.name] = slices.DeleteFunc(d.copies[f.name], func(c *listed) bool { return c == f })
+		if len(d.copies[f.name]) == 0 {
 			delete(d.copies, f.name)
 		}
 	}

@@ -81,7 +81,8 @@ func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
 func FuzzNameInADirectory(f *testing.F) {
 	f.Add("again-17-" + delta.BaseName(delta.Series{1}, 2))
 	f.Fuzz(func(t *testing.T, file string) {
-		if n, ok := contentOf(file); ok && (filepath.Base(file) != file || !bytes.HasSuffix([]byte(file), []byte(n.String()))) {
+		n, ok := contentOf(file)
+		if ok && (filepath.Base(file) != file || !bytes.HasSuffix([]byte(file), []byte(n.String()))) {
 			t.Errorf("contentOf(%q) = %s", file, n)
 		}
 	})

@@ -62,7 +62,8 @@ type offer struct {
 // add appends a step, and joins it with the last if both are inline.
 func (o *offer) add(s *step) {
 	if n := len(o.steps); n > 0 && s.inline() {
-		if last := o.steps[n-1]; last.inline() && last.head.Log.Size == s.From &&
+		last := o.steps[n-1]
+		if last.inline() && last.head.Log.Size == s.From &&
 			last.head.Epoch == s.head.Epoch && last.Leaves.Bytes()+s.Leaves.Bytes() <= maxStepBytes {
 			joined := *s
 			joined.From, joined.Leaves = last.From, slices.Concat(last.Leaves, s.Leaves)

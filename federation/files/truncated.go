@@ -93,7 +93,8 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 		if err != nil {
 			return err
 		}
-		if report.documents = append(report.documents, document); others+totalBytes(report.documents) > maxTruncatedBytes {
+		report.documents = append(report.documents, document)
+		if others+totalBytes(report.documents) > maxTruncatedBytes {
 			return trust.Refuse(trust.TooLarge, "the upstream reports truncated events of more than %d bytes", maxTruncatedBytes)
 		}
 	}
@@ -127,7 +128,8 @@ func (j *job) importUnion(ctx context.Context, importer TruncationImporter, repo
 		if err != nil {
 			return err
 		}
-		if err = importer.ImportTruncated(ctx, j.code, events); refusalCode(err) != trust.TooLarge || chosen[0].size <= reports[j.from].size {
+		err = importer.ImportTruncated(ctx, j.code, events)
+		if refusalCode(err) != trust.TooLarge || chosen[0].size <= reports[j.from].size {
 			return err
 		}
 	}

@@ -83,7 +83,8 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 					j.Truncated = append(j.Truncated, digest)
 					j.from.source.(reportFiles)[delta.DocumentName(digest)] = delta.MarshalDocument(document)
 				}
-				if err := j.importTruncated(t.Context(), held); err != nil && (o.from != hostile || refusalCode(err) != trust.TooLarge) {
+				err := j.importTruncated(t.Context(), held)
+				if err != nil && (o.from != hostile || refusalCode(err) != trust.TooLarge) {
 					t.Fatalf("offer %d: importTruncated() = %v", n, err)
 				}
 				if o.from == honest {

@@ -98,7 +98,8 @@ func newSwarm(cfg Config, g *admission.Gater, r *admission.Resources, traffic ba
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(peers.AddPrivKey(id, cfg.Identity), peers.AddPubKey(id, cfg.Identity.GetPublic())); err != nil {
+	err = errors.Join(peers.AddPrivKey(id, cfg.Identity), peers.AddPubKey(id, cfg.Identity.GetPublic()))
+	if err != nil {
 		return nil, err
 	}
 	return swarm.NewSwarm(id, peers, bus,

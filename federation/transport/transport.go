@@ -141,7 +141,8 @@ func (t *Transport) Admit(a *admission.Set) {
 	before := t.gate.Swap(a)
 	for _, set := range []*admission.Set{before, before.Excluded()} {
 		for id, old := range set.Peers {
-			if p := a.Dialed(id).Peers[id]; p == nil || !slices.EqualFunc(old.Addrs, p.Addrs, multiaddr.Multiaddr.Equal) {
+			p := a.Dialed(id).Peers[id]
+			if p == nil || !slices.EqualFunc(old.Addrs, p.Addrs, multiaddr.Multiaddr.Equal) {
 				store.ClearAddrs(id) // another machine may have the old address now
 			}
 		}

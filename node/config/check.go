@@ -67,7 +67,8 @@ func (c *Config) checkShared(p *problems) {
 	within(p, "crls.interval", time.Duration(c.CRLs.Interval), time.Second, 24*time.Hour, "1s to 24h")
 	within(p, "records.keep", time.Duration(c.Records.Keep), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
 	within(p, "records.keepQueries", time.Duration(c.Records.KeepQueries), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
-	if u, err := url.Parse(c.Records.Postgres); c.Records.Postgres != "" && (err != nil || (u.Scheme != "postgres" && u.Scheme != "postgresql")) {
+	u, err := url.Parse(c.Records.Postgres)
+	if c.Records.Postgres != "" && (err != nil || (u.Scheme != "postgres" && u.Scheme != "postgresql")) {
 		p.add("records.postgres", "want an address such as postgres://hutong@db.example/records?sslmode=verify-full")
 	} else if c.Records.Postgres != "" && c.Mirror != nil {
 		p.add("records.postgres", "a mirror sends its records to a node, and has no database")

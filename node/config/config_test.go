@@ -137,7 +137,8 @@ func TestDefaults(t *testing.T) {
 	if want := "1s info 10.31.0.1:7200 10.31.0.1:8100 [10.31.0.1/32 10.31.0.2/32 10.31.0.3/32] true"; got != want {
 		t.Errorf("defaults = %s, want %s", got, want)
 	}
-	if cfg, err = Parse([]byte(strings.Replace(good(t), `.1:7100"}`, `.1:7100", joined: true}`, 1))); err != nil || cfg.Cluster.Bootstrap {
+	cfg, err = Parse([]byte(strings.Replace(good(t), `.1:7100"}`, `.1:7100", joined: true}`, 1)))
+	if err != nil || cfg.Cluster.Bootstrap {
 		t.Errorf("Parse(a joined member) = %v, want no bootstrap", err)
 	}
 	if got := defaultDataDir(InstallDir); got != InstallDataDir {

@@ -68,7 +68,8 @@ func DefaultAllow(members []Member) []string {
 	all := []string{"127.0.0.0/8", "::1/128"}
 	for _, m := range members {
 		at, err := netip.ParseAddrPort(m.Address)
-		if own := netip.PrefixFrom(at.Addr(), at.Addr().BitLen()).String(); err == nil && !at.Addr().IsLoopback() && !slices.Contains(all, own) {
+		own := netip.PrefixFrom(at.Addr(), at.Addr().BitLen()).String()
+		if err == nil && !at.Addr().IsLoopback() && !slices.Contains(all, own) {
 			all = append(all, own)
 		}
 	}

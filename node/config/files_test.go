@@ -43,7 +43,8 @@ func TestLoadFindsFiles(t *testing.T) {
 	if !reflect.DeepEqual(c.Keys, want) {
 		t.Errorf("Keys = %+v, want %+v", c.Keys, want)
 	}
-	if got := slices.Sorted(maps.Keys(c.Named())); !slices.Equal(got, slices.Sorted(slices.Values(used))) || slices.ContainsFunc(got, func(n string) bool { return !IsFile(n) }) {
+	got := slices.Sorted(maps.Keys(c.Named()))
+	if !slices.Equal(got, slices.Sorted(slices.Values(used))) || slices.ContainsFunc(got, func(n string) bool { return !IsFile(n) }) {
 		t.Errorf("Named() = %q, want %q, all known to IsFile", got, used)
 	}
 	if c = trusttest.Must(loadWith(t, good(t), HTTPSKey)); c.API.TLS == nil || c.Cluster.TLS == nil {
@@ -58,7 +59,8 @@ func TestTLCPSection(t *testing.T) {
 		t.Errorf("api = %+v and cluster = %+v, want TLCP alone, client certificates on both listeners and one option", c.API, c.Cluster)
 	}
 	got := []string{c.Cluster.TLCP.CA, c.Federation.TLCP.CA, c.API.TLCP.CA, c.API.Console.TLCP.CA, c.API.Console.TLCP.SignKey}
-	if want := []string{c.Path(TLCPCA), "", c.Path(TLCPCA), c.Path("tlcp-console-ca.pem"), c.Path("tlcp-api-sign-key.pem")}; !slices.Equal(got, want) {
+	want := []string{c.Path(TLCPCA), "", c.Path(TLCPCA), c.Path("tlcp-console-ca.pem"), c.Path("tlcp-api-sign-key.pem")}
+	if !slices.Equal(got, want) {
 		t.Errorf("files = %q, want %q", got, want)
 	}
 	if got, want := c.CAFiles(), []string{c.Path(TLCPCA), c.Path("tlcp-console-ca.pem")}; !slices.Equal(got, want) {
@@ -81,7 +83,8 @@ func TestRenderOmitsDefaults(t *testing.T) {
 	if err := c.Override([]byte("api: {drain: 5s}\ncluster: {listen: '0.0.0.0:7100'}")); err != nil {
 		t.Fatal(err)
 	}
-	if next := trusttest.Must(Parse(trusttest.Must(c.Render()))); next.API.Drain == 0 || next.API.Listen != c.API.Listen || len(next.Cluster.Members) != 3 {
+	next := trusttest.Must(Parse(trusttest.Must(c.Render())))
+	if next.API.Drain == 0 || next.API.Listen != c.API.Listen || len(next.Cluster.Members) != 3 {
 		t.Errorf("after Override api = %+v and cluster = %+v, want the new and the old settings", next.API, next.Cluster)
 	}
 }
@@ -113,7 +116,8 @@ func TestSavedOnWindows(t *testing.T) {
 		"UTF-16BE": wide(binary.BigEndian),
 		"GBK":      []byte(strings.Replace(text, "政务", "\xd5\xfe\xce\xf1", 1)),
 	} {
-		if s, err := ParseShared(data); err != nil || s.Services.Offices["11310000002420164J"] != "政务" || s.API.Allow[0] != "10.0.0.0/8" {
+		s, err := ParseShared(data)
+		if err != nil || s.Services.Offices["11310000002420164J"] != "政务" || s.API.Allow[0] != "10.0.0.0/8" {
 			t.Errorf("ParseShared(%s) = %+v, %v", name, s, err)
 		}
 	}
@@ -136,7 +140,8 @@ func TestSyntaxErrors(t *testing.T) {
 		"node: a\ndataDir: \"C:\\Users\\secret\"": "line 2 is not valid YAML",
 		"node: a\nrecords: {postgres: 'secret}":   "line 2 is not valid YAML",
 	} {
-		if _, err := loadWith(t, text); err == nil || !strings.Contains(err.Error(), File+": "+want) || strings.Contains(err.Error(), "secret") {
+		_, err := loadWith(t, text)
+		if err == nil || !strings.Contains(err.Error(), File+": "+want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("Load(%q) = %v, want %q", text, err, want)
 		}
 	}

@@ -75,7 +75,8 @@ func (c *Config) checkMirror(p *problems) {
 	if c.Mirror.PublishRateKiB < 0 || c.Mirror.PublishRateKiB > maxPublishRate {
 		p.add("mirror.publishRateKiB", "%d, want 1 to %d", c.Mirror.PublishRateKiB, maxPublishRate)
 	}
-	if out := c.Mirror.Publish; out != "" && slices.ContainsFunc(c.Mirror.Upstreams, func(in string) bool { return filepath.Clean(in) == filepath.Clean(out) }) {
+	out := c.Mirror.Publish
+	if out != "" && slices.ContainsFunc(c.Mirror.Upstreams, func(in string) bool { return filepath.Clean(in) == filepath.Clean(out) }) {
 		p.add("mirror.publish", "it is also an upstream; want a directory of its own")
 	}
 }

@@ -23,7 +23,8 @@ func TestMirror(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if up := cfg.Mirror.Upstreams; up[0] != "https://a.example" || up[1] != filepath.Join(dir, "gate") || cfg.DataDir != filepath.Join(dir, "data") {
+	up := cfg.Mirror.Upstreams
+	if up[0] != "https://a.example" || up[1] != filepath.Join(dir, "gate") || cfg.DataDir != filepath.Join(dir, "data") {
 		t.Errorf("upstreams %q and dataDir %s, want only the directories resolved", up, cfg.DataDir)
 	}
 	if cfg.Disk.CacheMiB != 100 || *cfg.Verify.TablesMiB != 64 {
@@ -42,7 +43,8 @@ func TestMirrorRefusals(t *testing.T) {
 		good + "province: '31'":                           "province",
 		good + "api: {listen: nowhere}":                   "api.listen",
 	} {
-		if _, err := Parse(mirrorText(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret@") {
+		_, err := Parse(mirrorText(text))
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret@") {
 			t.Errorf("Parse(%q) = %v, want an error about %s", text, err, want)
 		}
 	}
@@ -50,7 +52,8 @@ func TestMirrorRefusals(t *testing.T) {
 
 func TestMirrorRefusesFiles(t *testing.T) {
 	for name, want := range map[string]string{UpstreamToken: "want https", HeadKey.File(1): "only a node has this key", MirrorToken: "mirror.home"} {
-		if _, err := loadWith(t, string(mirrorText("mirror: {upstreams: ['http://10.0.0.1']}")), name); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := loadWith(t, string(mirrorText("mirror: {upstreams: ['http://10.0.0.1']}")), name)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Load(a mirror with %s) = %v, want an error about %s", name, err, want)
 		}
 	}

@@ -51,7 +51,8 @@ func TestShared(t *testing.T) {
 	if differ := cfg.Shared().Differences(again.Shared()); len(differ) > 0 {
 		t.Errorf("Render() loses %q:\n%s", differ, text)
 	}
-	if differ := own.Shared().Differences(cfg.Shared()); !slices.Contains(differ, "stores") || slices.Contains(differ, "records.keep") {
+	differ := own.Shared().Differences(cfg.Shared())
+	if !slices.Contains(differ, "stores") || slices.Contains(differ, "records.keep") {
 		t.Errorf("Differences() = %q, want stores and no default", differ)
 	}
 	housing, library := cfg.Stores[0], cfg.Stores[1]
@@ -62,7 +63,8 @@ func TestShared(t *testing.T) {
 	if shared.Stores[0].TokenFile+shared.API.OIDC.ClientSecretFile != "" {
 		t.Error("Apply changed its argument")
 	}
-	if err := cfg.Apply(trusttest.Must(ParseShared(nil))); err != nil || len(cfg.Shared().Differences(own.Shared())) > 0 {
+	err := cfg.Apply(trusttest.Must(ParseShared(nil)))
+	if err != nil || len(cfg.Shared().Differences(own.Shared())) > 0 {
 		t.Errorf("Apply(nothing) = %v and leaves %q, want the defaults", err, cfg.Shared().Differences(own.Shared()))
 	}
 }

@@ -61,7 +61,8 @@ func TestImpliedEvents(t *testing.T) {
 		apitest.Read(t, f.Send(post("/v1/credentials/history", "", api.HistoryRequest{Identifier: id("B", 2)})), &history)
 		in = of(api.Event{Identifier: history.Identifier, Status: "revoked"})
 		in.Revision = history.Revision
-		if first, again := push("", in), push("", in); first.Count != 2 || again.Position != first.Position {
+		first, again = push("", in), push("", in)
+		if first.Count != 2 || again.Position != first.Position {
 			t.Errorf("receipts under a revision %+v and %+v, want twice one batch of 2 events", first, again)
 		}
 	})

@@ -27,7 +27,8 @@ func TestNumberedRequest(t *testing.T) {
 	if receipt.Number != next {
 		t.Errorf("the batch has the number %d, want %d", receipt.Number, next)
 	}
-	if p := apitest.WantProblem(t, f.Send(request(next, nil)).Result(), http.StatusConflict, "wrong-number"); p.Expected != next+1 {
+	p := apitest.WantProblem(t, f.Send(request(next, nil)).Result(), http.StatusConflict, "wrong-number")
+	if p.Expected != next+1 {
 		t.Errorf("a repetition is told to use %d, want %d", p.Expected, next+1)
 	}
 }

@@ -63,7 +63,8 @@ func (h *Handler) progress(c *route.Call) error {
 	}
 	resp := Progress{Position: position, Recorded: leaf.Recorded, Provinces: []ProvinceProgress{}}
 	for _, code := range slices.Sorted(maps.Keys(tx.View.Provinces)) {
-		if e := tx.View.Provinces[code].Entry; e == nil || code == h.Province || len(e.Peers) == 0 || e.Status == national.Withdrawn {
+		e := tx.View.Provinces[code].Entry
+		if e == nil || code == h.Province || len(e.Peers) == 0 || e.Status == national.Withdrawn {
 			continue
 		}
 		p := ProvinceProgress{Province: code}

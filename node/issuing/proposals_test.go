@@ -49,7 +49,8 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	w, file := newKeyed(t), filepath.Join(t.TempDir(), "access.yaml")
 	li, wang := trusttest.Must(access.AddToken(file, "li", w.Operated.Code)), trusttest.Must(access.AddToken(file, "wang", w.Operated.Code))
 	last := w.Registry.View().Provinces[sample.Code].List
-	if err := w.Registry.PublishList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) { l.ApprovalAbove = 1 })); err != nil {
+	err := w.Registry.PublishList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) { l.ApprovalAbove = 1 }))
+	if err != nil {
 		t.Fatal(err)
 	}
 	f := w.FrontWith(t, func(c *apitest.Config) {

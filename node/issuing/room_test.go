@@ -45,7 +45,8 @@ func TestAFullHistoryAcceptsOnlyAFinalStatus(t *testing.T) {
 		return got.Code, p
 	}
 	all := history(handle, statuslog.MaxHistory+1)
-	if status, p := push("too-many", append(history(other, 1), all...)...); status != http.StatusConflict || !slices.Equal(p.Events, []int{len(all)}) {
+	status, p := push("too-many", append(history(other, 1), all...)...)
+	if status != http.StatusConflict || !slices.Equal(p.Events, []int{len(all)}) {
 		t.Fatalf("one event too many = %d %+v, want 409 that names event %d", status, p, len(all))
 	}
 	for _, attempt := range []string{"first", "repeated"} {
@@ -100,7 +101,8 @@ func TestAnOverlongHistoryIsUnknown(t *testing.T) {
 	innocent, _ := w.Operated.Issue()
 	events := trusttest.Must(issuing.ConvertEvents(&api.Events{Events: history(handle, statuslog.MaxHistory+1)}, nil))
 	trusttest.Must(w.Registry.AppendEvents(t.Context(), w.Operated.Code, events))
-	if v, other := apitest.Judged(f, text), apitest.Judged(f, innocent); v.Result != verdict.Indeterminate || other.Result != verdict.Valid {
+	v, other := apitest.Judged(f, text), apitest.Judged(f, innocent)
+	if v.Result != verdict.Indeterminate || other.Result != verdict.Valid {
 		t.Errorf("the verdicts = %s and %s, want indeterminate for the credential and valid for another", v.Result, other.Result)
 	}
 }

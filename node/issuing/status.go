@@ -32,7 +32,8 @@ func (h *Handler) statusByBody(c *route.Call) error {
 	if err := c.ReadJSON(h.VerifyBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
-	if file := in.File != (trust.Digest{}); (in.Handle != "" && in.Identifier != "") || file == (in.Handle != "" || in.Identifier != "") {
+	file := in.File != (trust.Digest{})
+	if (in.Handle != "" && in.Identifier != "") || file == (in.Handle != "" || in.Identifier != "") {
 		return trust.Refuse(trust.Malformed, "give exactly one of handle, identifier and file")
 	}
 	// Without a token any client could enumerate identifiers or files, which subject keys exist to prevent.

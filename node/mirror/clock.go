@@ -86,7 +86,8 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 		skew, maxHeadAge = time.Duration(n.Policy.Skew)*time.Second, time.Duration(n.Policy.Clocks.MaxHeadAge)*time.Second
 	}
 	wall := now.Round(0)
-	if signed := max(v.Newest, w.outvoted(trust.TimeOf(now), v, maxHeadAge)); signed.Std().Sub(wall) > skew || signed > v.Newest {
+	signed := max(v.Newest, w.outvoted(trust.TimeOf(now), v, maxHeadAge))
+	if signed.Std().Sub(wall) > skew || signed > v.Newest {
 		return fmt.Sprintf("this mirror's clock is behind: it shows %s, and provinces have signed heads at %s", trust.TimeOf(now), signed), ""
 	}
 	for _, u := range status.Upstreams {

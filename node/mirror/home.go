@@ -61,7 +61,8 @@ func (m *Mirror) homeConfig() (c home.Config, err error) {
 		c.Nodes = append(c.Nodes, home.Node{Address: strings.TrimRight(address, "/"), Transport: client.Transport})
 	}
 	file := m.cfg.Mirror.TokenFile
-	if c.Token, err = m.token(file); err == nil && file != "" && (!strings.HasPrefix(c.Token, access.TokenPrefix) || strings.ContainsAny(c.Token, " \r\n")) {
+	c.Token, err = m.token(file)
+	if err == nil && file != "" && (!strings.HasPrefix(c.Token, access.TokenPrefix) || strings.ContainsAny(c.Token, " \r\n")) {
 		err = fmt.Errorf("%s does not hold an access token", file)
 	}
 	return c, err

@@ -42,7 +42,8 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 		page = api.Page{}
 		apitest.Read(t, f.Send(apitest.Request{Path: path, Token: w.OwnToken}), &page)
 	}
-	if got := f.Send(apitest.Request{Path: "/v1/feed/310000?wait=1&after=" + page.Next, Token: w.OwnToken}); got.Code != http.StatusUnauthorized {
+	got := f.Send(apitest.Request{Path: "/v1/feed/310000?wait=1&after=" + page.Next, Token: w.OwnToken})
+	if got.Code != http.StatusUnauthorized {
 		t.Errorf("status %d after the token was removed during the wait, want 401", got.Code)
 	}
 }
@@ -70,7 +71,8 @@ func TestFeedWaitsForAChange(t *testing.T) {
 		page = get("after=" + page.Next)
 	}
 	page = get("wait=30&after=" + page.Next)
-	if c := page.Changes; len(c) != 1 || c[0].Subject != apitest.Revoked(handle)[0].Subject || c[0].Status != statuslog.StatusRevoked || page.Reset != "" {
+	c := page.Changes
+	if len(c) != 1 || c[0].Subject != apitest.Revoked(handle)[0].Subject || c[0].Status != statuslog.StatusRevoked || page.Reset != "" {
 		t.Errorf("page %+v, want only the revocation", page)
 	}
 	if err := f.Shutdown(t.Context()); err != nil {

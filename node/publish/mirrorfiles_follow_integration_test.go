@@ -20,7 +20,8 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 			if strings.HasPrefix(name, string(w.a.Code)+"-2-") {
 				runs++
 				if runs > 2 {
-					if got := f.Status().Progress; runs == 3 && !slices.Contains(got, files.Progress{Province: w.a.Code, Have: 8, Of: 17}) {
+					got := f.Status().Progress
+					if runs == 3 && !slices.Contains(got, files.Progress{Province: w.a.Code, Have: 8, Of: 17}) {
 						t.Errorf("Progress = %v, want 8 of 17 leaves", got)
 					}
 					return raw[:len(raw)/2], nil
@@ -31,7 +32,8 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 		if err := f.Once(t.Context()); err == nil || !m.has(w.b)() || m.View().Provinces[w.a.Code].Staged.Size != 8 {
 			t.Fatalf("Once() = %v with %+v staged; want an error, 8 leaves, and the other province", err, m.View().Provinces[w.a.Code].Staged)
 		}
-		if s := f.Status(); !s.Loaded || !s.Synced.IsZero() || len(s.Refused) != 1 || !strings.Contains(s.Refused[w.a.Code], "damaged") {
+		s := f.Status()
+		if !s.Loaded || !s.Synced.IsZero() || len(s.Refused) != 1 || !strings.Contains(s.Refused[w.a.Code], "damaged") {
 			t.Errorf("Status() = %+v, want one damaged province", s)
 		}
 

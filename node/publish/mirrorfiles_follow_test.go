@@ -38,7 +38,8 @@ func TestChangesPassAlongAChain(t *testing.T) {
 		w.a.NextList(nil)
 		w.revoke(w.a)
 		w.await("a trust list", time.Second, county.has(w.a))
-		if s := f.Status(); county.View().National.Sequence != 2 || !s.Loaded || s.Synced.IsZero() || s.Error != "" || s.Upstreams[0].Clock.IsZero() || !s.Upstreams[0].Clock.Equal(s.Upstreams[0].ClockAt) {
+		s := f.Status()
+		if county.View().National.Sequence != 2 || !s.Loaded || s.Synced.IsZero() || s.Error != "" || s.Upstreams[0].Clock.IsZero() || !s.Upstreams[0].Clock.Equal(s.Upstreams[0].ClockAt) {
 			t.Errorf("national list %d, Status() = %+v; want 2, and all well", county.View().National.Sequence, s)
 		}
 	})

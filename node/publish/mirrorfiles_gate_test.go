@@ -114,10 +114,11 @@ func (b *border) agree(within time.Duration) {
 	ctx, cancel := context.WithTimeout(b.t.Context(), within)
 	defer cancel()
 	want := b.outer.View().Provinces[b.province.Code].Head
-	if err := b.inner.Wait(ctx, func(v *registry.View) bool {
+	err := b.inner.Wait(ctx, func(v *registry.View) bool {
 		p := v.Provinces[b.province.Code]
 		return p != nil && p.Head != nil && p.Head.Digest == want.Digest
-	}); err != nil {
+	})
+	if err != nil {
 		b.t.Fatalf("the inner registry lacks head %d after %v; the directory has %q", want.Sequence, within, names(b.in))
 	}
 }
@@ -138,7 +139,8 @@ func TestCopiesFillAnEmptyDirectory(t *testing.T) {
 		time.Sleep(time.Second)
 		size := bytesIn(b.out)
 		time.Sleep(time.Minute)
-		if got, most := bytesIn(b.out)-size, rate*60+size; got == 0 || got > most {
+		got, most := bytesIn(b.out)-size, rate*60+size
+		if got == 0 || got > most {
 			t.Errorf("copies of %d bytes in a minute, want 1 to %d", got, most)
 		}
 		_, stop := b.gate(filestest.GateConfig{Lose: 1, Move: true})
@@ -181,7 +183,8 @@ func TestOldFilesAreDeletedOnBothSides(t *testing.T) {
 		stopWriter()
 		stopGate()
 		for _, side := range []string{b.out, b.in} {
-			if left := slices.DeleteFunc(names(side), func(name string) bool { return !slices.Contains(early, name) }); len(left) > 0 || len(early) < 5 {
+			left := slices.DeleteFunc(names(side), func(name string) bool { return !slices.Contains(early, name) })
+			if len(left) > 0 || len(early) < 5 {
 				t.Errorf("of %d early files, %q are left", len(early), left)
 			}
 		}

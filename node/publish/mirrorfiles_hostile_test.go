@@ -88,7 +88,8 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 				m, bad, good := w.site(), (&tap{name: "bad"}).set(w.origin.publisher, test.lie), (&tap{name: "good"}).set(new(memoryDir), nil)
 				f := m.follow(bad, good)
 				pass(time.Second)
-				if got := f.Status().Upstreams[0].Error; !strings.Contains(got, test.want) || m.has(w.a)() || m.has(w.b)() {
+				got := f.Status().Upstreams[0].Error
+				if !strings.Contains(got, test.want) || m.has(w.a)() || m.has(w.b)() {
 					t.Errorf("error %q, want %q and no head", got, test.want)
 				}
 				good.set(w.origin.publisher, nil)
@@ -182,7 +183,8 @@ func TestAnotherFederationIsRefused(t *testing.T) {
 		other.revoke(other.a)
 
 		m := w.site()
-		if err := m.once(other.origin.publisher); err == nil || !strings.Contains(err.Error(), "another federation") || m.View().National != nil {
+		err := m.once(other.origin.publisher)
+		if err == nil || !strings.Contains(err.Error(), "another federation") || m.View().National != nil {
 			t.Errorf("Once() = %v, want that it names another federation", err)
 		}
 		w.check(m.once(w.origin.publisher))
@@ -212,7 +214,8 @@ func TestForksAreProvedAndPassedOn(t *testing.T) {
 					p.log(consensustest.Revoked(handle))
 				}
 				w.check(twin.AcceptUpdate(t.Context(), p.sign()))
-				if refusal, _ := trust.AsRefusal(m.once(twin.publisher)); refusal == nil || refusal.Code != trust.Equivocation {
+				refusal, _ := trust.AsRefusal(m.once(twin.publisher))
+				if refusal == nil || refusal.Code != trust.Equivocation {
 					t.Errorf("Once() = %v, want %s", refusal, trust.Equivocation)
 				}
 				behind := w.site()
@@ -284,7 +287,8 @@ func TestANameKeepsItsContent(t *testing.T) {
 		w.check(m.once(w.origin.publisher))
 		for name, want := range dir.files.Range {
 			n := must(delta.ParseName(name.(string)))
-			if got, err := w.origin.publisher.Fetch(t.Context(), n.String()); n.Kind != delta.KindPointer && string(got) != string(want.([]byte)) {
+			got, err := w.origin.publisher.Fetch(t.Context(), n.String())
+			if n.Kind != delta.KindPointer && string(got) != string(want.([]byte)) {
 				t.Errorf("%s has changed: %v", n, err)
 			}
 			switch got, err := m.publisher.Fetch(t.Context(), n.String()); n.Kind {

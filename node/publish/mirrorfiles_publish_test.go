@@ -108,7 +108,8 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 	open.Shared.Stop()
 	for n, status := p.Base+1, http.StatusOK; status != http.StatusNoContent; n++ {
 		out := open.Send(apitest.Request{Path: files.Path + delta.DeltaName(p.Series, n)})
-		if status = out.Code; status != http.StatusOK && (status != http.StatusNoContent || out.Header().Get("Cache-Control") != "no-store") {
+		status = out.Code
+		if status != http.StatusOK && (status != http.StatusNoContent || out.Header().Get("Cache-Control") != "no-store") {
 			t.Fatalf("the next delta: status %d with %v, want 204 and no-store", status, out.Header())
 		}
 	}

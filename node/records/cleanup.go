@@ -105,7 +105,8 @@ func (m *Manager) shrink(ctx context.Context, kind row.Kind) error {
 		if err := m.addNow(m.gap(trust.Province(verifier), m.cfg.Own, wholeDay(victim.Day), gapEvicted)); err != nil {
 			return err
 		}
-		if err := m.remove(ctx, kind.Partition(victim.Day), func(s local.Share) bool { return s == victim }, nil); err != nil {
+		err := m.remove(ctx, kind.Partition(victim.Day), func(s local.Share) bool { return s == victim }, nil)
+		if err != nil {
 			return err
 		}
 		m.metrics.lose(lostSize, int(usage[victim].Rows))

@@ -159,7 +159,8 @@ func TestQueryAsksAllMembers(t *testing.T) {
 			t.Error("a node has another's record")
 		}
 		c.isolate("a", true)
-		if got := b.find(one); !slices.Equal(got.Missing, []string{"a"}) || !got.names(zj, then, gapUnavailable) || got.names(zj, then-1, "") {
+		got := b.find(one)
+		if !slices.Equal(got.Missing, []string{"a"}) || !got.names(zj, then, gapUnavailable) || got.names(zj, then-1, "") {
 			t.Errorf("the answer is %+v, want a missing, and a gap from its oldest record on", got)
 		}
 		c.isolate("a", false)
@@ -180,12 +181,14 @@ func TestLostDisk(t *testing.T) {
 		c.wipe("a")
 		c.start("a")
 		for range 2 { // at once, and when the gap is written
-			if got := c.at("a").find(one); len(got.Missing) != 0 || !got.names(zj, now-9*aDay, gapLost) || got.names(zj, now-10*aDay, "") {
+			got := c.at("a").find(one)
+			if len(got.Missing) != 0 || !got.names(zj, now-9*aDay, gapLost) || got.names(zj, now-10*aDay, "") {
 				t.Errorf("the answer is %+v, want a gap from the lost record on", got)
 			}
 			later(time.Minute)
 		}
-		if got := trusttest.Must(abroad.Find(t.Context(), about(zj, two, 9))); !got.names(sh, now, gapLost) || got.names(sh, now-600, "") {
+		got := trusttest.Must(abroad.Find(t.Context(), about(zj, two, 9)))
+		if !got.names(sh, now, gapLost) || got.names(sh, now-600, "") {
 			t.Errorf("the other province has the gaps %v, want the last moments", got.Gaps)
 		}
 	})
@@ -203,7 +206,8 @@ func (f *founding) View() *registry.View {
 
 func wantHoldsRecords(t *testing.T, err error, remedy string) {
 	t.Helper()
-	if r, ok := errors.AsType[*trust.Refusal](err); !ok || r.Code != trust.HoldsRecords || !strings.Contains(err.Error(), remedy) {
+	r, ok := errors.AsType[*trust.Refusal](err)
+	if !ok || r.Code != trust.HoldsRecords || !strings.Contains(err.Error(), remedy) {
 		t.Errorf("removal = %v, want %s and %q", err, trust.HoldsRecords, remedy)
 	}
 }
@@ -235,7 +239,8 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 		later(time.Hour)
 		trusttest.Must(0, c.remove("c", "c", true))
 		later(time.Minute)
-		if got := c.at("d").find(one); len(got.Missing) != 0 || !got.names(sh, then, gapLost) || got.names(sh, present(), "") {
+		got := c.at("d").find(one)
+		if len(got.Missing) != 0 || !got.names(sh, then, gapLost) || got.names(sh, present(), "") {
 			t.Errorf("the answer is %+v, want a gap that has ended", got)
 		}
 		wantAll(t, trusttest.Must(abroad.Find(t.Context(), about(zj, two, 9))), 1)
@@ -297,7 +302,8 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 		for _, usage := range restored.store.Usage() {
 			rows += usage.Rows
 		}
-		if got := restored.find(one); len(got.Uses) != 2 || rows != int64(2+len(many)) || !got.names(gd, present(), gapLost) {
+		got := restored.find(one)
+		if len(got.Uses) != 2 || rows != int64(2+len(many)) || !got.names(gd, present(), gapLost) {
 			t.Errorf("%d rows and the answer %+v, want the queries of a and b once, and a gap for the rest", rows, got)
 		}
 	})

@@ -29,7 +29,8 @@ func TestCrash(t *testing.T) {
 		d.run(&provinces{})
 		d.Judged(judged(sh, one, verdict.Valid), "")
 		later(2 * flushInterval)
-		if kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 9, trust.TimeOf(time.Now()))}); kept != 1 || err != nil {
+		kept, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 9, trust.TimeOf(time.Now()))})
+		if kept != 1 || err != nil {
 			t.Fatalf("Take = %d, %v", kept, err)
 		}
 		crashed := fs.CrashClone(vfs.CrashCloneCfg{})
@@ -158,7 +159,8 @@ func TestDamagedStore(t *testing.T) {
 			t.Fatal(err)
 		}
 		locked := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if kept, err := locked.Receive(t.Context(), []wire.Use{told(zj, one, 2, trust.TimeOf(time.Now()))}); err == nil {
+		kept, err := locked.Receive(t.Context(), []wire.Use{told(zj, one, 2, trust.TimeOf(time.Now()))})
+		if err == nil {
 			t.Errorf("Take of a store that another one holds = %d, nil, want an error", kept)
 		}
 		d.close()
@@ -174,7 +176,8 @@ func TestDamagedStore(t *testing.T) {
 			}
 		}
 		anew := open(t, sh, func(cfg *Config) { cfg.FS = fs })
-		if kept, err := anew.Receive(t.Context(), []wire.Use{told(zj, one, 3, trust.TimeOf(time.Now()))}); kept != 1 || err != nil {
+		kept, err = anew.Receive(t.Context(), []wire.Use{told(zj, one, 3, trust.TimeOf(time.Now()))})
+		if kept != 1 || err != nil {
 			t.Errorf("Take of a store begun anew = %d, %v\n%s", kept, err, anew.log)
 		}
 		if _, err := fs.Stat("records.damaged"); err != nil {
@@ -259,7 +262,8 @@ func TestFlood(t *testing.T) {
 		if got := d.ask(sh, one, 10); len(got) != 1 {
 			t.Errorf("%d records of another province are left, want its one", len(got))
 		}
-		if a := d.find(one); !a.names(zj, now-9*aDay, gapEvicted) || a.names(gd, now-9*aDay, "") || a.names(zj, now, "") {
+		a := d.find(one)
+		if !a.names(zj, now-9*aDay, gapEvicted) || a.names(gd, now-9*aDay, "") || a.names(zj, now, "") {
 			t.Errorf("gaps = %v, want the flood's oldest days", a.Gaps)
 		}
 		if d.counted("hutong_use_records_lost_total", lostSize) == 0 {

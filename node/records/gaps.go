@@ -148,7 +148,8 @@ func joinGaps(gaps []api.UseGap, within period) []api.UseGap {
 	for apart := trust.Time(1); apart == 1 || (len(gaps) > maxGaps && apart < 1<<32); apart *= 16 {
 		var joined []api.UseGap
 		for _, g := range gaps {
-			if n := len(joined) - 1; n >= 0 && joined[n].Province == g.Province && joined[n].Cause == g.Cause && g.From-joined[n].Until <= apart {
+			n := len(joined) - 1
+			if n >= 0 && joined[n].Province == g.Province && joined[n].Cause == g.Cause && g.From-joined[n].Until <= apart {
 				joined[n].Until = max(joined[n].Until, g.Until)
 			} else {
 				joined = append(joined, g)

@@ -24,7 +24,8 @@ func TestSenderKeepsLessThanTheHome(t *testing.T) {
 		later(3 * cleanupInterval)
 		to.fail(nil)
 		later(time.Minute)
-		if seconds, lost := abroad.Backlog(); seconds != 0 || lost != 1 || !home.find(one).names(zj, then, gapNotDelivered) {
+		seconds, lost := abroad.Backlog()
+		if seconds != 0 || lost != 1 || !home.find(one).names(zj, then, gapNotDelivered) {
 			t.Errorf("Backlog() = %d s, %d lost, answer %+v, want 0, 1 and a gap", seconds, lost, home.find(one))
 		}
 	})

@@ -67,7 +67,8 @@ func TestMirrorRecordReachesHolderOnce(t *testing.T) {
 		if len(held) != 1 {
 			t.Fatalf("the holder's province has %+v, want one record", held)
 		}
-		if u := showUse(&held[0]); u.Province != zj || u.Mirror != "hangzhou" || len(u.Reasons) != 1 || u.Result != verdict.Invalid {
+		u := showUse(&held[0])
+		if u.Province != zj || u.Mirror != "hangzhou" || len(u.Reasons) != 1 || u.Result != verdict.Invalid {
 			t.Errorf("the holder sees %+v, want an invalid verdict of zj's mirror hangzhou with one reason", u)
 		}
 	})
@@ -129,7 +130,8 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 	if err := errors.Join(err, err2, node.Cleanup(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	if others, own := node.ask(sh, subject, 10), node.ask(sh, flood[0].Subject, 10); len(others) != 2 || len(own) != 0 {
+	others, own := node.ask(sh, subject, 10), node.ask(sh, flood[0].Subject, 10)
+	if len(others) != 2 || len(own) != 0 {
 		t.Errorf("after the cleanup: %d older records of others and %d of the flood, want 2 and 0", len(others), len(own))
 	}
 }

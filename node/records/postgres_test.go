@@ -105,11 +105,13 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		s.settled().sql(`TRUNCATE hutong_records, hutong_records_writers; INSERT INTO hutong_records TABLE backup;
 			INSERT INTO hutong_records_writers TABLE writers; DROP TABLE backup, writers`)
 		late := []wire.Use{told(zj, one, 3, present())}
-		if err := s.moveGroup(t.Context(), row.Verdicts.Partition(row.DayOf(present())), late); !errors.Is(err, postgres.ErrBehind) {
+		err := s.moveGroup(t.Context(), row.Verdicts.Partition(row.DayOf(present())), late)
+		if !errors.Is(err, postgres.ErrBehind) {
 			t.Errorf("a write = %v, want %v: it would hide the loss", err, postgres.ErrBehind)
 		}
 		s.receive(late...)
-		if a := s.settled().find(one); len(a.Uses) != 2 || len(a.Gaps) != 1 || !a.names(zj, lost, gapLost) || a.names(zj, kept, "") {
+		a := s.settled().find(one)
+		if len(a.Uses) != 2 || len(a.Gaps) != 1 || !a.names(zj, lost, gapLost) || a.names(zj, kept, "") {
 			t.Errorf("the answer is %+v, want two records and a gap for the lost one", a)
 		}
 	},
@@ -201,7 +203,8 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		}
 		s.receive(uses...)
 		var rows int
-		if err := s.settled().server.DB.QueryRow(`SELECT count(*) FROM hutong_records`).Scan(&rows); err != nil || rows != len(uses) {
+		err := s.settled().server.DB.QueryRow(`SELECT count(*) FROM hutong_records`).Scan(&rows)
+		if err != nil || rows != len(uses) {
 			t.Errorf("%d rows, %v, want %d", rows, err, len(uses))
 		}
 	},
@@ -213,12 +216,14 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		if postgres.Check(address) == nil || store.Prepare(t.Context()) == nil {
 			t.Error("no error without the file")
 		}
-		if err := errors.Join(os.WriteFile(file, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600), postgres.Check(address), store.Prepare(t.Context())); err != nil {
+		err := errors.Join(os.WriteFile(file, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600), postgres.Check(address), store.Prepare(t.Context()))
+		if err != nil {
 			t.Error(err)
 		}
 	},
 	"errors have no password": func(t *testing.T, _ suite) {
-		if _, err := postgres.New("postgres://hutong:un@127.0.0.1/escaped@127.0.0.1/records", nil); !errors.Is(err, postgres.ErrAddress) {
+		_, err := postgres.New("postgres://hutong:un@127.0.0.1/escaped@127.0.0.1/records", nil)
+		if !errors.Is(err, postgres.ErrAddress) {
 			t.Errorf("New = %v, want %v", err, postgres.ErrAddress)
 		}
 	},

@@ -91,7 +91,8 @@ func TestDelivery(t *testing.T) {
 			t.Errorf("record %+v, want one of %s", got, zj)
 		}
 		// The province that judged keeps nothing of another's credentials.
-		if left, shares := abroad.outgoing(), abroad.store.Usage(); len(left)+len(shares) != 0 {
+		left, shares := abroad.outgoing(), abroad.store.Usage()
+		if len(left)+len(shares) != 0 {
 			t.Errorf("%d records and %d shares are left", len(left), len(shares))
 		}
 		if got := abroad.counted("hutong_use_records_waiting_seconds", string(sh)); got != 0 {
@@ -133,7 +134,8 @@ func TestOddRecord(t *testing.T) {
 		abroad.Judged(odd, "")
 		abroad.Judged(judged(sh, one, verdict.Valid), "")
 		later(20 * time.Second)
-		if got := home.ask(sh, one, 10); len(got) != 1 || abroad.counted("hutong_use_records_lost_total", lostRefused) != 1 {
+		got := home.ask(sh, one, 10)
+		if len(got) != 1 || abroad.counted("hutong_use_records_lost_total", lostRefused) != 1 {
 			t.Errorf("%d records at home, want the good one, and the other counted as lost", len(got))
 		}
 	})
@@ -167,7 +169,8 @@ func TestNothingElseIsWritten(t *testing.T) {
 		}
 		uses[0].ID = [16]byte{}
 		want := wire.Use{Time: v.EvaluatedAt, Verifier: zj, Home: sh, Authority: police, Subject: one, Result: wire.UseInvalid, Reasons: []string{"credential-revoked"}}
-		if got := uses[0]; !slices.Equal(got.Reasons, want.Reasons) || got.Position() != want.Position() || got.Subject != want.Subject || got.Requester != "" {
+		got := uses[0]
+		if !slices.Equal(got.Reasons, want.Reasons) || got.Position() != want.Position() || got.Subject != want.Subject || got.Requester != "" {
 			t.Errorf("record %+v, want %+v", got, want)
 		}
 		if strings.Contains(d.log.String(), one.String()) {

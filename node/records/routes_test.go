@@ -80,7 +80,8 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 		t.Errorf("noted %q, want %q", notes.judged, want)
 	}
 	// Responses omit the subject, which would make uses linkable.
-	if out := f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify", Body: text}); strings.Contains(out.Body.String(), subject.String()) {
+	out := f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify", Body: text})
+	if strings.Contains(out.Body.String(), subject.String()) {
 		t.Error("a verdict's answer names the subject")
 	}
 }
@@ -130,11 +131,13 @@ func TestUsesAccess(t *testing.T) {
 			t.Errorf("%s: status %d after %d queries, want 200 after one", c.who, resp.StatusCode, len(notes.asked))
 			continue
 		}
-		if q := notes.asked[0]; q.Authority != c.issuer || q.Home != sample.Code || !slices.Equal(q.Subjects, []trust.Subject{statuslog.HandleSubject(handle[:])}) {
+		q := notes.asked[0]
+		if q.Authority != c.issuer || q.Home != sample.Code || !slices.Equal(q.Subjects, []trust.Subject{statuslog.HandleSubject(handle[:])}) {
 			t.Errorf("%s: asked %+v", c.who, q)
 		}
 	}
-	if log := f.Log.String(); !strings.Contains(log, "token=platform") || strings.Contains(log, hex.EncodeToString(handle[:])) {
+	log := f.Log.String()
+	if !strings.Contains(log, "token=platform") || strings.Contains(log, hex.EncodeToString(handle[:])) {
 		t.Errorf("the log should say who looked, and not at whose records: %s", log)
 	}
 	// The platform's token is valid for no other route.
@@ -200,7 +203,8 @@ func TestUsesBadRequests(t *testing.T) {
 			t.Errorf("%s = %d %s, want %d", body, out.Code, out.Body, status)
 		}
 	}
-	if out := w.Front(t).Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken}); out.Code != http.StatusNotFound {
+	out := w.Front(t).Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken})
+	if out.Code != http.StatusNotFound {
 		t.Errorf("without records = %d, want 404", out.Code)
 	}
 }

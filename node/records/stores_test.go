@@ -84,7 +84,8 @@ var forBothStores = map[string]func(*testing.T, suite){
 	"times are bounded": func(t *testing.T, s suite) {
 		now := present()
 		kept, err := s.Receive(t.Context(), []wire.Use{told(zj, one, 1, s.Since()-1), told(zj, one, 2, now+365*aDay), told(zj, one, 3, now)})
-		if a := s.settled().find(one); kept != 1 || len(a.Uses) != 1 || !a.names(zj, now, gapMisdated) || a.names(gd, now, "") {
+		a := s.settled().find(one)
+		if kept != 1 || len(a.Uses) != 1 || !a.names(zj, now, gapMisdated) || a.names(gd, now, "") {
 			t.Errorf("Receive = %d, %v, answer %+v, want the third record and a gap of its sender", kept, err, a)
 		}
 	},
@@ -97,7 +98,8 @@ var forBothStores = map[string]func(*testing.T, suite){
 		}
 		s.cfg.Clock = time.Now
 		s.settled().cleanup()
-		if a := s.find(one); len(a.Uses) != 1 || a.Uses[0].Verifier != zj || len(a.Gaps) != 0 || a.QueriesSince > now-1090*aDay {
+		a := s.find(one)
+		if len(a.Uses) != 1 || a.Uses[0].Verifier != zj || len(a.Gaps) != 0 || a.QueriesSince > now-1090*aDay {
 			t.Errorf("the answer is %+v, want only the query of less than three years ago", a)
 		}
 		s.cfg.Keep = 1200 * 24 * time.Hour

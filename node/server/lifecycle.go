@@ -65,10 +65,11 @@ func (s *Server) Run(ctx context.Context) error {
 	noticed := time.After(notice)
 	s.stop.begin(notice)
 	if s.owner.StepDown != nil {
-		if err := s.stop.await("transferring leadership", stepDownBy, func() error {
+		err := s.stop.await("transferring leadership", stepDownBy, func() error {
 			s.owner.StepDown()
 			return nil
-		}); err != nil {
+		})
+		if err != nil {
 			s.Log.Warn("stopping as the leader", "error", err)
 		}
 	}
@@ -133,7 +134,8 @@ func Serve(ctx context.Context, log *slog.Logger, changes <-chan *config.Config,
 			case <-following.Done():
 				return
 			case changed := <-changes:
-				if err := s.Config.Source.Signed.Check(changed.Source.Path, s.Config.Subject(), changed.Source.Text); err != nil { // stores the serial
+				err := s.Config.Source.Signed.Check(changed.Source.Path, s.Config.Subject(), changed.Source.Text)
+				if err != nil { // stores the serial
 					log.Error("reloading the configuration: keeping the current one", "error", err)
 					continue
 				}

@@ -30,7 +30,8 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 	ca, keyServer := tlcpcerttest.New(t), keyservertest.Start(t)
 	pair := ca.Issue(t, thisMachine)
 	for path, role := range map[string]keyclient.Role{pair.SignKey: keyclient.RoleTLCPSign, pair.EncryptKey: keyclient.RoleTLCPEncrypt} {
-		if err := os.WriteFile(path, trusttest.Must(keyServer.Client.Import(role, "api", trusttest.Must(tlcpcerttest.LoadKey(path)))), 0o600); err != nil {
+		err := os.WriteFile(path, trusttest.Must(keyServer.Client.Import(role, "api", trusttest.Must(tlcpcerttest.LoadKey(path)))), 0o600)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -62,7 +63,8 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 	keyServer.Stop()
 	works("on the open connection")
 	c.Close()
-	if _, err := c.Raw(t.Context(), "/"); !errors.Is(err, tlcp.ErrHandshake) || !strings.Contains(err.Error(), "internal_error") {
+	_, err := c.Raw(t.Context(), "/")
+	if !errors.Is(err, tlcp.ErrHandshake) || !strings.Contains(err.Error(), "internal_error") {
 		t.Errorf("a new connection = %v, want internal_error", err)
 	}
 	if err := probePort(t.Context(), l.Addr().String()); err != nil {

@@ -107,7 +107,8 @@ func (s *SignIn) spendNonce(ctx context.Context, nonce login.Nonce) error {
 		return s.nonces.Spend(nonce, s.host.Clock())
 	}
 	_, err := feature.Ask[bool](ctx, s.host.Members, nonce.Node(), callNonce, nonce)
-	if r, refused := trust.AsRefusal(err); err == nil || (refused && slices.Contains([]trust.RefusalCode{api.Replayed, api.WrongTime, api.LoginLimited}, r.Code)) {
+	r, refused := trust.AsRefusal(err)
+	if err == nil || (refused && slices.Contains([]trust.RefusalCode{api.Replayed, api.WrongTime, api.LoginLimited}, r.Code)) {
 		return err
 	}
 	return login.ErrStale

@@ -113,7 +113,8 @@ func TestVerifyBatch(t *testing.T) {
 		t.Error("face claims are told that nobody asked for")
 	}
 	answer = f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines + "?disclose=true&validAt=" + before, Body: good})
-	if all = answers(t, answer.Body.Bytes()); len(all) != 1 || short(&all[0]) != "invalid" || len(all[0].Verdict.Credential.Face) == 0 {
+	all = answers(t, answer.Body.Bytes())
+	if len(all) != 1 || short(&all[0]) != "invalid" || len(all[0].Verdict.Credential.Face) == 0 {
 		t.Errorf("with parameters in the query: %s", answer.Body)
 	}
 	apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines + "?validAt=today", Body: good}).Result(), 400, "malformed")
@@ -162,11 +163,12 @@ func TestProvokedCollisions(t *testing.T) {
 		"0432c4ae2c1f1981195f9904466a39c9948fe30bbff2660be1715a4589334c74c7bc3736a2f4f6779c59bdcee36b692153d0a9877cc62a474002df32e52139f0a0"))))
 	certificate := p.CA.Certify(certs.Template{CommonName: "generator"}, generator)
 	is := p.Issuers[0]
-	if err := p.Publish(ctx, func(l *list.List) {
+	err = p.Publish(ctx, func(l *list.List) {
 		a := trusttest.Anchor("z-generator", is.Code, certificate)
 		a.CredentialTypes = []string{sample.CredentialType}
 		l.Anchors = append(l.Anchors, a)
-	}); err != nil {
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	for s := p.Known.Stats(); s.Tables < 4; s = p.Known.Stats() { // CA, two issuers, the generator

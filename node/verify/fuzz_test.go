@@ -62,7 +62,8 @@ func FuzzReadLine(f *testing.F) {
 		var text []byte
 		text = appendResponse(text, 1, &id, nil, route.ErrInternal.Problem)
 		var a api.LineResponse
-		if err := strictjson.Unmarshal(bytes.TrimSuffix(text, []byte("\n")), &a); err != nil || bytes.Count(text, []byte("\n")) != 1 {
+		err = strictjson.Unmarshal(bytes.TrimSuffix(text, []byte("\n")), &a)
+		if err != nil || bytes.Count(text, []byte("\n")) != 1 {
 			t.Errorf("the answer to %q is %q: %v", line, text, err)
 		}
 	})

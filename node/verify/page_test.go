@@ -26,7 +26,8 @@ func TestPage(t *testing.T) {
 		var shown disclosure.Showing
 		response := f.Send(post("/pages/1", body))
 		apitest.Read(t, response, &shown)
-		if v := shown.Verdict; v.Disclosed() != want || (want && v.Credential.Face == nil) || shown.Pages != nil || shown.PageCount != 0 {
+		v := shown.Verdict
+		if v.Disclosed() != want || (want && v.Credential.Face == nil) || shown.Pages != nil || shown.PageCount != 0 {
 			t.Errorf("%.4q: disclosed = %v with %d pages, want %v and none", body, v.Disclosed(), shown.PageCount, want)
 		}
 		if got := response.Header().Get("Cache-Control"); got != "no-store" {
@@ -61,7 +62,8 @@ func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
 			t.Fatalf("%s with %d keys: %s with the receipt %v, want valid, and a receipt: %v", r.query, len(r.keys), shown.Verdict.Result, shown.Receipt, r.want)
 		}
 		if r.want {
-			if d, err := receipt.Read(shown.Receipt.PNG, nil); err != nil || d.Result != verdict.Valid || d.Credential != shown.Verdict.Credential.Digest {
+			d, err := receipt.Read(shown.Receipt.PNG, nil)
+			if err != nil || d.Result != verdict.Valid || d.Credential != shown.Verdict.Credential.Digest {
 				t.Errorf("the receipt is %+v, %v, want that of the verdict", d, err)
 			}
 		}

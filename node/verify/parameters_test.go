@@ -53,7 +53,8 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 	for _, path := range []string{"/v1/verify/batch", "/v1/verify/pages/1", "/v1/verify/receipt"} {
 		var got struct{ Verdict verdict.Verdict }
 		body := f.Send(apitest.Request{Method: http.MethodPost, Path: path + "?type=other", Kind: apitest.TextType, Body: good}).Body.Bytes()
-		if err := json.Unmarshal(body, &got); err != nil || got.Verdict.Result != verdict.Indeterminate || !got.Verdict.Has(verdict.DemandNotMet) {
+		err := json.Unmarshal(body, &got)
+		if err != nil || got.Verdict.Result != verdict.Indeterminate || !got.Verdict.Has(verdict.DemandNotMet) {
 			t.Errorf("%s = %s, %v, want indeterminate for demand-not-met", path, body, err)
 		}
 	}

@@ -98,7 +98,8 @@ func TestCertificateRevoked(t *testing.T) {
 			t.Errorf("with its issuer's certificate revoked it is %s %v, want invalid", got.Result, got.Reasons)
 		}
 	}
-	if entries, err := before.Events(sample.Code, "", statuslog.KindCertificate, subject); err != nil || len(entries) != 0 {
+	entries, err := before.Events(sample.Code, "", statuslog.KindCertificate, subject)
+	if err != nil || len(entries) != 0 {
 		t.Errorf("the earlier reading has %d events, %v, want none", len(entries), err)
 	}
 }

@@ -54,7 +54,8 @@ func TestBatchWaitsAlone(t *testing.T) {
 					t.Fatal(err)
 				}
 				line, err := bufio.NewReader(resp.Body).ReadString('\n')
-				if took := time.Since(begun); err != nil || !strings.Contains(line, `"code":"busy"`) || took != route.CatchUpTimeout {
+				took := time.Since(begun)
+				if err != nil || !strings.Contains(line, `"code":"busy"`) || took != route.CatchUpTimeout {
 					t.Errorf("the batch with %s got %q, %v after %s, want busy after %s", wish, line, err, took, route.CatchUpTimeout)
 				}
 			})
@@ -82,7 +83,8 @@ func TestFilesWaitAlone(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		if got, took := f.Send(file), time.Since(begun); got.Code != http.StatusOK || took > 0 {
+		got, took := f.Send(file), time.Since(begun)
+		if got.Code != http.StatusOK || took > 0 {
 			t.Errorf("beside files that wait another one got %d after %s, want 200 at once", got.Code, took)
 		}
 		all.Wait()

@@ -148,7 +148,8 @@ func FuzzPage(f *testing.F) {
 	f.Add([]byte("<Page><Area><PhysicalBox>0 0 85 54</PhysicalBox></Area></Page>"))
 	f.Fuzz(func(t *testing.T, page []byte) {
 		for _, o := range []Order{order, asPDF(order)} {
-			if _, err := Make(must(issue(s, document().With(ofdbuild.PageFile, page)).Zip()), o, s); err != nil && !errors.Is(err, ErrOriginal) {
+			_, err := Make(must(issue(s, document().With(ofdbuild.PageFile, page)).Zip()), o, s)
+			if err != nil && !errors.Is(err, ErrOriginal) {
 				t.Error(err)
 			}
 		}
@@ -161,7 +162,8 @@ func TestCosignerCannotAddContent(t *testing.T) {
 	s.Originals = []*certs.Certificate{a.Signer.Certificate}
 	good := issue(s, document())
 	for want, files := range map[error]ofdbuild.Files{nil: good, ErrOriginal: good.With("Doc_0/more.xml", []byte("<Page/>"))} {
-		if _, err := Make(must(issue(sealerOf(t, a.Signer, a.Maker, 4), files).Zip()), order, s); !errors.Is(err, want) {
+		_, err := Make(must(issue(sealerOf(t, a.Signer, a.Maker, 4), files).Zip()), order, s)
+		if !errors.Is(err, want) {
 			t.Errorf("Make = %v, want %v", err, want)
 		}
 	}

@@ -25,7 +25,8 @@ func labelOf(item ofd.Item) string {
 func claimsUnder(items []ofd.Item, labels ...string) (found []credential.Claim) {
 	for _, label := range labels {
 		for _, item := range items {
-			if claim := (credential.Claim{Name: label, Value: item.Value}); item.Value != "" && labelOf(item) == label && !slices.Contains(found, claim) {
+			claim := (credential.Claim{Name: label, Value: item.Value})
+			if item.Value != "" && labelOf(item) == label && !slices.Contains(found, claim) {
 				found = append(found, claim)
 			}
 		}

@@ -46,7 +46,8 @@ func makePDF(original []byte, lock *ofd.Signature, items []ofd.Item, o Order, s 
 	if err != nil {
 		return nil, err
 	}
-	if gaps := (Gaps{doc.StandIns(), codesOf(n.omitted), n.code == nil}); o.Warn != nil && (gaps.StandIns > 0 || gaps.Omitted != nil || gaps.NoCode) {
+	gaps := (Gaps{doc.StandIns(), codesOf(n.omitted), n.code == nil})
+	if o.Warn != nil && (gaps.StandIns > 0 || gaps.Omitted != nil || gaps.NoCode) {
 		o.Warn(gaps)
 	}
 	return file, nil

@@ -51,10 +51,12 @@ func TestPDFReportsItsGaps(t *testing.T) {
 	if _, gaps := pdfOf(s, document(), order); gaps.StandIns == 0 || gaps.NoCode {
 		t.Errorf("without fonts: gaps = %+v, want stand-ins and a code", gaps)
 	}
-	if _, gaps := pdfOf(s, document().With(ofdbuild.PageFile, []byte("<")), order); !slices.Equal(gaps.Omitted, []string{laterPages.Code}) {
+	_, gaps := pdfOf(s, document().With(ofdbuild.PageFile, []byte("<")), order)
+	if !slices.Equal(gaps.Omitted, []string{laterPages.Code}) {
 		t.Errorf("with an unreadable page: gaps = %+v, want it reported", gaps)
 	}
-	if _, gaps := pdfOf(s, ofdbuild.Document("ZZBS", "local-1", "ZZLXDM", strings.Repeat("9", 65)), order); !gaps.NoCode {
+	_, gaps = pdfOf(s, ofdbuild.Document("ZZBS", "local-1", "ZZLXDM", strings.Repeat("9", 65)), order)
+	if !gaps.NoCode {
 		t.Errorf("with a type that no code can hold: gaps = %+v, want no code", gaps)
 	}
 }
@@ -78,7 +80,8 @@ func TestWrapLosesNothing(t *testing.T) {
 	text := strings.Repeat("餐", 100) + " a few short words " + strings.Repeat("x", 100)
 	lines := wrap(ems, 20, text)
 	tooWide := slices.ContainsFunc(lines, func(line string) bool { return ems(line) > 20.01 })
-	if got := strings.ReplaceAll(strings.Join(lines, ""), " ", ""); got != strings.ReplaceAll(text, " ", "") || tooWide {
+	got := strings.ReplaceAll(strings.Join(lines, ""), " ", "")
+	if got != strings.ReplaceAll(text, " ", "") || tooWide {
 		t.Errorf("wrap = %q", lines)
 	}
 }

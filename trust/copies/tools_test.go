@@ -80,12 +80,14 @@ func TestPDFInOtherPrograms(t *testing.T) {
 	}
 	for _, page := range []string{"1", "2"} {
 		for _, line := range []string{"pdftotext -f " + page + " -l " + page + " copy.pdf -", "mutool draw -F txt -o - copy.pdf " + page} {
-			if words := strings.Fields(dir.run(t, line)); !slices.Contains(words, licence) || !slices.Contains(words, "2025-01-01") {
+			words := strings.Fields(dir.run(t, line))
+			if !slices.Contains(words, licence) || !slices.Contains(words, "2025-01-01") {
 				t.Errorf("%s = %q, want the identifier and the date, each as one word", line, words)
 			}
 		}
 	}
-	if out := dir.run(t, "pdffonts copy.pdf"); !regexp.MustCompile(`-\n[A-Z]{6}\+.* yes yes yes .*\n$`).MatchString(out) {
+	out := dir.run(t, "pdffonts copy.pdf")
+	if !regexp.MustCompile(`-\n[A-Z]{6}\+.* yes yes yes .*\n$`).MatchString(out) {
 		t.Errorf("pdffonts = %s, want one embedded subset with Unicode", out)
 	}
 

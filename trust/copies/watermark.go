@@ -33,7 +33,8 @@ func (d *draft) watermarkPages(watermark []string) error {
 		}
 		area := box{0, 0, 210, 297}
 		if e := cmp.Or(page.FindElement("Area/PhysicalBox"), common.FindElement("PageArea/PhysicalBox")); e != nil {
-			if _, err := fmt.Sscan(e.Text(), &area.x, &area.y, &area.width, &area.height); err != nil || !(min(area.width, area.height) > 0) {
+			_, err := fmt.Sscan(e.Text(), &area.x, &area.y, &area.width, &area.height)
+			if err != nil || !(min(area.width, area.height) > 0) {
 				return errStructure
 			}
 		}

@@ -153,7 +153,8 @@ func (d *Document) resourceFile(ref *node) (file string, data []byte) {
 	if ref == nil {
 		return "", nil
 	}
-	if base := d.trees[ref.file].attr("BaseLoc"); !strings.HasPrefix(ref.value(), "/") && d.budget.Take(len(base), budget.Byte) == nil {
+	base := d.trees[ref.file].attr("BaseLoc")
+	if !strings.HasPrefix(ref.value(), "/") && d.budget.Take(len(base), budget.Byte) == nil {
 		if file, data = d.files.File(ref.file, path.Join(base, ref.value())); file != "" {
 			return file, data
 		}

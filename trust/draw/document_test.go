@@ -128,7 +128,8 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 			t.Errorf("%s: %v", c.name, err)
 			continue
 		}
-		if pictures := len(all[*draw.Picture](p.Elements)); textOf(p) != c.text || pictures != c.pictures || seals(p) != c.seals || codes(p) != c.omitted {
+		pictures := len(all[*draw.Picture](p.Elements))
+		if textOf(p) != c.text || pictures != c.pictures || seals(p) != c.seals || codes(p) != c.omitted {
 			t.Errorf("%s: text %q, %d pictures, %d seals, omitted %q; want %q, %d, %d, %q",
 				c.name, textOf(p), pictures, seals(p), codes(p), c.text, c.pictures, c.seals, c.omitted)
 		}

@@ -138,7 +138,8 @@ func readFont(data []byte, b *budget.Budget) *font {
 	if tables["CFF "] != nil {
 		f.file.perGlyph = maxCFFRead
 	}
-	if hhea, hmtx := tables["hhea"], tables["hmtx"]; len(hhea) >= 36 {
+	hhea, hmtx := tables["hhea"], tables["hmtx"]
+	if len(hhea) >= 36 {
 		f.metrics = hmtx[:min(len(hmtx), 4*int(be.Uint16(hhea[34:])))]
 	}
 	tables["hhea"], tables["post"] = table(36, map[int]int{34: 1}), table(32, map[int]int{0: 3})

@@ -117,7 +117,8 @@ func FuzzPage(f *testing.F) {
 	f.Add(slices.Index(names, fontFile), goRegular[:20_000])
 	f.Add(slices.Index(names, photoFile), jbig2(52, 44, make([]byte, 30)))
 	f.Fuzz(func(t *testing.T, which int, data []byte) {
-		if _, err := firstPage(t, files.With(names[uint(which)%uint(len(names))], data)); err != nil && refusal(err) == "" {
+		_, err := firstPage(t, files.With(names[uint(which)%uint(len(names))], data))
+		if err != nil && refusal(err) == "" {
 			t.Errorf("the error %v is no refusal", err)
 		}
 	})

@@ -154,7 +154,8 @@ func (d *drawing) shape(n *node, at place) (elements []Element) {
 	if n.flag("Stroke", true) {
 		s.Paint.Stroke = d.plain(style.child("StrokeColor"), black, at)
 	}
-	if fill := style.child("FillColor"); n.flag("Fill", false) {
+	fill := style.child("FillColor")
+	if n.flag("Fill", false) {
 		if elements = d.shading(fill, s.Path.extent(identity), at); elements == nil {
 			s.Paint.Fill = d.plain(fill, Color{}, at)
 		} else if d.addSegments(len(s.Path)) {

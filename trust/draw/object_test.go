@@ -138,7 +138,8 @@ func TestImageTypes(t *testing.T) {
 			t.Fatal(err)
 		}
 		m := must(firstPage(t, document(photo, "").With(photoFile, data.Bytes()))).Elements[0].(*draw.Picture).Image
-		if c, kind, err := image.DecodeConfig(bytes.NewReader(m.Data)); err != nil || kind != m.Type || !strings.HasSuffix(name, kind) || c.Width != 5 || m.Height != 7 {
+		c, kind, err := image.DecodeConfig(bytes.NewReader(m.Data))
+		if err != nil || kind != m.Type || !strings.HasSuffix(name, kind) || c.Width != 5 || m.Height != 7 {
 			t.Errorf("%s: an image of type %s with %s of %d × %d pixels, %v", name, m.Type, kind, c.Width, m.Height, err)
 		}
 	}

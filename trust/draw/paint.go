@@ -38,7 +38,8 @@ func (s style) line() Paint {
 		DashOffset: number(first("DashOffset", s...), 0),
 	}
 	// Finer dashes look like a solid line, and cost the viewer without bound.
-	if dashes := numbers(first("DashPattern", s...), 16); len(dashes) > 0 && slices.Min(dashes) >= 0 && slices.Max(dashes) >= 0.01 {
+	dashes := numbers(first("DashPattern", s...), 16)
+	if len(dashes) > 0 && slices.Min(dashes) >= 0 && slices.Max(dashes) >= 0.01 {
 		p.Dashes = dashes
 	}
 	return p
@@ -65,7 +66,8 @@ func (d *drawing) plain(c *node, otherwise Color, at place) Color {
 func (d *drawing) color(c *node, otherwise Color) Color {
 	value, space := c.attr("Value"), d.resource("ColorSpace", c.attr("ColorSpace"))
 	if index := c.attr("Index"); value == "" && index != "" {
-		if palette, i := space.all("Palette", "CV"), int(number(index, -1)); i >= 0 && i < len(palette) {
+		palette, i := space.all("Palette", "CV"), int(number(index, -1))
+		if i >= 0 && i < len(palette) {
 			value = palette[i].value()
 		}
 	}

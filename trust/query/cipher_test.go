@@ -117,7 +117,8 @@ func TestRotation(t *testing.T) {
 	next.EncryptionKey = key.Public()
 	after := trusttest.Must(requester.EncryptQuery(sample(), &next))
 	for _, m := range []*Message{before, after} {
-		if _, err := NewCipher(home.own, home.signer, home.decrypters[0], key).OpenQuery(m, requester.list); err != nil {
+		_, err := NewCipher(home.own, home.signer, home.decrypters[0], key).OpenQuery(m, requester.list)
+		if err != nil {
 			t.Errorf("with both keys: %v", err)
 		}
 	}

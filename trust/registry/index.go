@@ -43,7 +43,8 @@ func (x *index) findCAs() map[certs.Name]sameNameCAs {
 	all := map[certs.Name]sameNameCAs{}
 	for _, ca := range x.of.CAs() {
 		known := all[ca.Subject()]
-		if subject := statuslog.CRLSubject(ca, nil); len(known.crls) < maxKeys && !slices.Contains(known.crls, subject) {
+		subject := statuslog.CRLSubject(ca, nil)
+		if len(known.crls) < maxKeys && !slices.Contains(known.crls, subject) {
 			all[ca.Subject()] = sameNameCAs{append(known.certificates, ca), append(known.crls, subject)}
 		}
 	}

@@ -190,7 +190,8 @@ func gravity(s statuslog.State) int {
 // about a 证照标识, because these may concern another licence with the same number. Only a valid copy counts: it lifts what came before it.
 // It does not lift a void end of the local name itself, which would have followed it.
 func (l *Log) NumberState(entries []statuslog.Entry, at trust.Time) statuslog.State {
-	if e := statuslog.Fold(entries, at).Entry; e != nil && e.Status == statuslog.StatusValid && statement.OfVersion(*e) {
+	e := statuslog.Fold(entries, at).Entry
+	if e != nil && e.Status == statuslog.StatusValid && statement.OfVersion(*e) {
 		voidEnds := slices.DeleteFunc(slices.Clone(entries), func(v statuslog.Entry) bool {
 			return !v.Void || !v.Limits() || statement.OfVersion(v) || v.Effective < e.Effective || e.Settles(&v)
 		})

@@ -67,7 +67,8 @@ func TestReadsAreChargedAndEndWithTheRequest(t *testing.T) {
 		_, err := log.Events("a", statuslog.KindCredential, trust.Subject{1})
 		return err
 	}
-	if short, long := read(9, budget.New(10*budget.Lookup, ended)), read(10, budget.New(10*budget.Lookup, ended)); short != nil || !errors.Is(long, budget.ErrSpent) {
+	short, long := read(9, budget.New(10*budget.Lookup, ended)), read(10, budget.New(10*budget.Lookup, ended))
+	if short != nil || !errors.Is(long, budget.ErrSpent) {
 		t.Errorf("Events() = %v within the budget and %v beyond it, want nil and %v", short, long, budget.ErrSpent)
 	}
 	close(ended)

@@ -244,7 +244,8 @@ func TestChainedCA(t *testing.T) {
 	if got := candidates(v, &credential.Credential{Province: here}); got != nil {
 		t.Errorf("Candidates of a credential without a chain = %v, want none", ids(got))
 	}
-	if got := candidates(v, &credential.Credential{Province: here, Chain: [][]byte{{1}}}); len(got) != 1 || registry.Signs(got[0], &credential.Credential{}) {
+	got := candidates(v, &credential.Credential{Province: here, Chain: [][]byte{{1}}})
+	if len(got) != 1 || registry.Signs(got[0], &credential.Credential{}) {
 		t.Errorf("Candidates of a credential with a chain = %v, want the CA, which does not sign itself", ids(got))
 	}
 }
@@ -290,7 +291,8 @@ func TestNextView(t *testing.T) {
 	next.Head = headOf(here, now+1)
 	second := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: &next}})
 	c := &credential.Credential{Province: here}
-	if a, b := candidates(first, c), candidates(second, c); len(a) != 1 || len(b) != 1 || a[0] != b[0] {
+	a, b := candidates(first, c), candidates(second, c)
+	if len(a) != 1 || len(b) != 1 || a[0] != b[0] {
 		t.Errorf("Candidates of a copied province = %v, want those before it, %v", ids(b), ids(a))
 	}
 	third := next
@@ -335,7 +337,8 @@ func TestReadHead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if u.Verified, err = doc.Verify(&national.Province{Code: they, HeadKeys: []national.Key{{Key: key.Public()}}}, nil); err != nil {
+	u.Verified, err = doc.Verify(&national.Province{Code: they, HeadKeys: []national.Key{{Key: key.Public()}}}, nil)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if d, err := u.ReadHead(); d != doc || err != nil {

@@ -53,7 +53,8 @@ func TestTheCatalogueNamesTheType(t *testing.T) {
 		catalogued(w, r.entries...)
 		titled(w, r.face)
 		v := w.judge()
-		if got := v.Credential.TypeName + "/" + v.Credential.TypeNameEN; got != r.want || v.Has(verdict.TypeNameMismatch) != r.noted || v.Result != verdict.Valid {
+		got := v.Credential.TypeName + "/" + v.Credential.TypeNameEN
+		if got != r.want || v.Has(verdict.TypeNameMismatch) != r.noted || v.Result != verdict.Valid {
 			t.Errorf("%d entries, face %q: %s, named %q with %v, want valid and %q", len(r.entries), r.face, v.Result, got, findingsOf(v), r.want)
 		}
 		if got := receipt.New(shanghai, "node", v).Type; got != v.Credential.TypeName {

@@ -139,7 +139,8 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 func creditCode(c *certs.Certificate) string {
 	for _, code := range slices.Concat(c.PossibleCodes()) {
 		// Outside its own extension, a code needs both check characters: a citizen number may pass one by chance.
-		if u, err := identifier.ParseUSCC(code); err == nil && (code == c.OrganizationCode() || u.OrganizationCodeOK()) {
+		u, err := identifier.ParseUSCC(code)
+		if err == nil && (code == c.OrganizationCode() || u.OrganizationCodeOK()) {
 			return string(u)
 		}
 	}

@@ -81,7 +81,8 @@ func TestConformanceUnlisted(t *testing.T) {
 			w.c = c
 			v := w.judge()
 			t.Log(filepath.Base(file), v.Result, findingsOf(v))
-			if want := filepath.Base(file) == "tampered-invoice.ofd"; (v.Result == verdict.Invalid) != want || (!want && !v.Has(verdict.IssuerNotEnrolled)) {
+			want := filepath.Base(file) == "tampered-invoice.ofd"
+			if (v.Result == verdict.Invalid) != want || (!want && !v.Has(verdict.IssuerNotEnrolled)) {
 				t.Errorf("%s: %s %v", file, v.Result, v.Reasons)
 			} else if v.Claimed.Signed {
 				claimed++
@@ -318,7 +319,8 @@ func TestConformanceCodes(t *testing.T) {
 		}
 		for _, input := range []string{text, photoOf(text)} {
 			v, _ := w.scan(input)
-			if c := v.Candidates; v.Result != verdict.Indeterminate || len(c) != 1 || c[0].Pattern != name || c[0].Province != homeOf[name] || c[0].Kind != kind {
+			c := v.Candidates
+			if v.Result != verdict.Indeterminate || len(c) != 1 || c[0].Pattern != name || c[0].Province != homeOf[name] || c[0].Kind != kind {
 				t.Errorf("%s = %s %v with %v, want the one candidate of %s", name, v.Result, findingsOf(v), c, homeOf[name])
 			}
 		}

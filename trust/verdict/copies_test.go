@@ -188,7 +188,8 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 		row.change(c.world)
 		successor := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal, Originals: originals}
 		for form, file := range allCopies(c.file, c.q.Now, successor) {
-			if original, v := c.verify(c.file), c.verify(file); original.Result != row.want || v.Result != row.want {
+			original, v := c.verify(c.file), c.verify(file)
+			if original.Result != row.want || v.Result != row.want {
 				t.Errorf("%s: original %s, %s %s %v, want %s", name, original.Result, form, v.Result, v.Reasons, row.want)
 			}
 		}

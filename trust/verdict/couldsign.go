@@ -223,7 +223,8 @@ func (j *judgement) judgeSameKey(v *Verdict, use *keyUse, key registry.ListedKey
 			if own && authority == c.OrganizationCode() {
 				codes = &certificateCodes
 			}
-			if entries, state := j.statement(v, use, statuslog.CertificateSubject(c.Issuer(), c.SerialDER), authority); mayBeStolen(state.Status) {
+			entries, state := j.statement(v, use, statuslog.CertificateSubject(c.Issuer(), c.SerialDER), authority)
+			if mayBeStolen(state.Status) {
 				j.judgeSigning(v, &use.signing, codes, "the key, according to "+authority, entries, state)
 			}
 		}

@@ -294,7 +294,8 @@ func TestCopyOfAPlatformsPaperIsNoForgery(t *testing.T) {
 	c.police().Authority = library
 	seal := ofdtest.Seal{Version: 4, Created: grant, From: grant, Until: end, Signers: [][]byte{k.leaf}, Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey}}
 	by := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal.Make(t), Originals: []*certs.Certificate{holderOf(k.police)}}
-	if v := c.verify(must(copies.Make(c.file, copies.Order{Cause: "入学", Now: now}, by))); v.Result != verdict.Indeterminate || !v.Has(verdict.IssuerNotEnrolled) {
+	v := c.verify(must(copies.Make(c.file, copies.Order{Cause: "入学", Now: now}, by)))
+	if v.Result != verdict.Indeterminate || !v.Has(verdict.IssuerNotEnrolled) {
 		t.Errorf("verdict = %s %v, want issuer-not-enrolled, like its original", v.Result, findingsOf(v))
 	}
 }

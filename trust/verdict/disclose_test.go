@@ -105,7 +105,8 @@ func TestAPageThatIsNotDrawnIsSaid(t *testing.T) {
 		if r.spent {
 			_ = w.q.Budget.Take(1, w.q.Budget.Left())
 		}
-		if s := disclosure.Show(v, r.page, 0).Pages[0]; s.SVG != "" || len(s.Omitted) != 1 || s.Omitted[0].Code != r.want || v.Result != verdict.Valid {
+		s := disclosure.Show(v, r.page, 0).Pages[0]
+		if s.SVG != "" || len(s.Omitted) != 1 || s.Omitted[0].Code != r.want || v.Result != verdict.Valid {
 			t.Errorf("Show(page %d) omits %v of a verdict that is %s, want %s and valid", r.page, s.Omitted, v.Result, r.want)
 		}
 	}
@@ -166,7 +167,8 @@ func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
 		w := newWorld(t)
 		w.pdfWorld()
 		w.c, w.q.Disclose = must(formats.Read(string(r.file), nil)), true
-		if s := append(disclosure.Show(w.judge(), 1, 0).Pages, disclosure.ShownPage{})[0]; !bytes.Equal(s.PDF, r.want) || s.PDFBytes != len(r.want) || len(s.Omitted) != r.omitted {
+		s := append(disclosure.Show(w.judge(), 1, 0).Pages, disclosure.ShownPage{})[0]
+		if !bytes.Equal(s.PDF, r.want) || s.PDFBytes != len(r.want) || len(s.Omitted) != r.omitted {
 			t.Errorf("%s: %d bytes and the omissions %v, want %d bytes and %d", r.name, len(s.PDF), s.Omitted, len(r.want), r.omitted)
 		}
 	}
@@ -221,7 +223,8 @@ func TestCounterFields(t *testing.T) {
 		}
 		w.q.Disclose = true
 		v = w.judge()
-		if kept := fmt.Sprint(receipt.New(shanghai, "node", v), disclosure.RecordOf(v), v.Reasons, v.Checks); strings.Contains(kept, class) {
+		kept := fmt.Sprint(receipt.New(shanghai, "node", v), disclosure.RecordOf(v), v.Reasons, v.Checks)
+		if strings.Contains(kept, class) {
 			t.Errorf("%s: the receipt, the record or a reason has a field: %s", r.name, kept)
 		}
 	}

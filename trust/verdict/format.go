@@ -15,7 +15,8 @@ func (j *judgement) judgeFormat(v *Verdict, s *signer) {
 	if j.cred.Presentation {
 		v.pass(StepFormat)
 		// Compare seconds, because a time.Duration could overflow.
-		if lifetime := j.cred.Expires - j.cred.Issued; j.cred.Expires.IsZero() || j.cred.Issued.IsZero() || lifetime > trust.Time(MaxPresentation/time.Second) {
+		lifetime := j.cred.Expires - j.cred.Issued
+		if j.cred.Expires.IsZero() || j.cred.Issued.IsZero() || lifetime > trust.Time(MaxPresentation/time.Second) {
 			v.report(PresentationUnbounded, fmt.Sprintf("at most %v from issue to expiry", MaxPresentation))
 		}
 	}

@@ -273,7 +273,8 @@ func (j *judgement) transferConfirmed(from trust.Province, subjects []trust.Subj
 		byAuthority[e.Authority] = append(byAuthority[e.Authority], e)
 	}
 	for _, entries := range byAuthority {
-		if link := statuslog.Fold(entries, j.validAt).Predecessor; link != nil && link.Province == from && slices.Contains(subjects, link.Subject) {
+		link := statuslog.Fold(entries, j.validAt).Predecessor
+		if link != nil && link.Province == from && slices.Contains(subjects, link.Subject) {
 			return true
 		}
 	}

@@ -41,7 +41,8 @@ func TestNeverValidPDF(t *testing.T) {
 				states(police, rangeOf(f.Data), statuslog.StatusRevoked)(revoked)
 			}
 			inForce, ended := good.shown(), revoked.shown()
-			if a, b := inForce.verdictOn(f.Data), ended.verdictOn(f.Data); a.Result != verdict.Valid || !b.Has(verdict.CredentialRevoked) {
+			a, b := inForce.verdictOn(f.Data), ended.verdictOn(f.Data)
+			if a.Result != verdict.Valid || !b.Has(verdict.CredentialRevoked) {
 				t.Fatalf("the file itself is %v if affirmed, and %v if revoked", findingsOf(a), findingsOf(b))
 			}
 			from, to := pdftest.Gap(f.Data)

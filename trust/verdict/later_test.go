@@ -115,7 +115,8 @@ func TestLaterSignatures(t *testing.T) {
 				want, sealed = verdict.Valid, twice
 			}
 			v := w.present(twice)
-			if shown := disclosure.Show(v, 1, 0).Pages[0].PDF; v.Result != want || v.Has(verdict.ChangedAfterSealing) == row.counts || len(shown) != len(sealed) {
+			shown := disclosure.Show(v, 1, 0).Pages[0].PDF
+			if v.Result != want || v.Has(verdict.ChangedAfterSealing) == row.counts || len(shown) != len(sealed) {
 				t.Errorf("verdict = %s %v with %d bytes shown, want %s with %d", v.Result, v.Reasons, len(shown), want, len(sealed))
 			}
 		})
@@ -137,7 +138,8 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 		t.Errorf("as issued: verdict = %s %v, want other-signature-revoked", v.Result, findingsOf(v))
 	}
 	entries := strings.SplitAfter(string(files.Data(ofdbuild.ListFile)), "<ofd:Signature ")
-	if v := w.present(files.With(ofdbuild.ListFile, []byte(entries[0]+entries[2])).Zip(t)); !v.Has(verdict.OtherSignatureOpen) {
+	v := w.present(files.With(ofdbuild.ListFile, []byte(entries[0]+entries[2])).Zip(t))
+	if !v.Has(verdict.OtherSignatureOpen) {
 		t.Errorf("without the first entry: verdict = %s %v, want other-signature-open", v.Result, findingsOf(v))
 	}
 }
@@ -176,7 +178,8 @@ func TestLaterKeyHealsNothing(t *testing.T) {
 	file := pdftest.Seal(t, pdftest.Seal(t, pdftest.Document(), byPolice()), messageBy(w.furtherKey(police))).Data
 	affirms(police, rangeOf(file))(w)
 	withdraw(w.police(), issued-day)
-	if v := w.present(file); v.Result != verdict.Invalid || !slices.Equal(findingsOf(v), codes{verdict.AnchorWithdrawn}) {
+	v := w.present(file)
+	if v.Result != verdict.Invalid || !slices.Equal(findingsOf(v), codes{verdict.AnchorWithdrawn}) {
 		t.Errorf("verdict = %s %v, want only the withdrawal of the first key", v.Result, v.Reasons)
 	}
 }
@@ -186,10 +189,12 @@ func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 	by := messageBy(w.furtherKey(police))
 	drop(w, "the-further")
 	once := pdftest.Seal(t, pdftest.Document(), byAnybody())
-	if v := w.present(pdftest.Seal(t, once, by).Data); v.Claimed.Name != "anybody" || v.Claimed.LastSigner != "further" {
+	v := w.present(pdftest.Seal(t, once, by).Data)
+	if v.Claimed.Name != "anybody" || v.Claimed.LastSigner != "further" {
 		t.Errorf("claimed = %+v, want both signers", v.Claimed)
 	}
-	if v := w.present(pdftest.Seal(t, once, byAnybody()).Data); v.Claimed.LastSigner != "" || v.Has(verdict.ChangedAfterSealing) {
+	v = w.present(pdftest.Seal(t, once, byAnybody()).Data)
+	if v.Claimed.LastSigner != "" || v.Has(verdict.ChangedAfterSealing) {
 		t.Errorf("signed twice with one key: %v, claimed %+v, want one signer of the whole file", findingsOf(v), v.Claimed)
 	}
 }

@@ -34,7 +34,8 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 	for a := range covering(issuer.province, c, role) {
 		s := &signer{anchor: a, province: issuer.province, path: a.Path}
 		if a.Certificate.Digest() != c.Digest() {
-			if _, err := s.province.Checks().Pool([]*certs.Certificate{a.Certificate}, nil).Path(c, certs.PathOptions{}, j.in.Budget); err != nil {
+			_, err := s.province.Checks().Pool([]*certs.Certificate{a.Certificate}, nil).Path(c, certs.PathOptions{}, j.in.Budget)
+			if err != nil {
 				continue
 			}
 			s.path, s.carried = slices.Concat([]*certs.Certificate{c}, a.Path), 1

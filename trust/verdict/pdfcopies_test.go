@@ -107,7 +107,8 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 		"no original":          {sealed(entry[:bytes.LastIndexByte([]byte(entry[:len(entry)-2]), '\n')]+"]", pdf.CopyName), []string{"OFD"}, verdict.Malformed},
 	} {
 		c.police().Formats = row.formats
-		if v := c.verify(row.file); !v.Has(row.want) || (v.Result == verdict.Valid) != (row.want == verdict.AnnotatedCopy) {
+		v := c.verify(row.file)
+		if !v.Has(row.want) || (v.Result == verdict.Valid) != (row.want == verdict.AnnotatedCopy) {
 			t.Errorf("%s: verdict = %s %v, want %s", name, v.Result, v.Reasons, row.want)
 		}
 	}
@@ -160,7 +161,8 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 		c := newMaking()
 		row.change(c.world)
 		for form, file := range all {
-			if v := c.verify(file); v.Result != row.result || !v.Has(row.code) || (v.Result == verdict.Valid && v.Has(verdict.PrintedCopy) != (form == "printout")) {
+			v := c.verify(file)
+			if v.Result != row.result || !v.Has(row.code) || (v.Result == verdict.Valid && v.Has(verdict.PrintedCopy) != (form == "printout")) {
 				t.Errorf("%s, %s: verdict = %s %v, want %s %s", name, form, v.Result, v.Reasons, row.result, row.code)
 			}
 		}

@@ -116,7 +116,8 @@ func TestHostilePDFs(t *testing.T) {
 			name = fmt.Sprintf("layout %d, %s", layout, name)
 			w := affirmingPDF(t, c.file)
 			w.anchor(zhejiang, "harbour").Formats = []string{pdf.Format}
-			if v := w.judgePDF(c.file); c.want != "" {
+			v := w.judgePDF(c.file)
+			if c.want != "" {
 				wantUndecided(t, name, v, c.want)
 			} else if v.Result != verdict.Valid {
 				t.Errorf("%s: verdict = %s %v, want valid", name, v.Result, v.Reasons)

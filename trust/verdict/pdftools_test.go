@@ -92,7 +92,8 @@ func TestPDFTools(t *testing.T) {
 				if v := w.judgePDF(file); v.Result != verdict.Valid || !slices.Equal(findingsOf(v), want) {
 					t.Errorf("verdict = %s %v, want valid %v", v.Result, v.Reasons, want)
 				}
-				if v := w.judgePDF(bytes.Replace(file, []byte("612.0"), []byte("613.0"), 1)); v.Result != verdict.Invalid {
+				v := w.judgePDF(bytes.Replace(file, []byte("612.0"), []byte("613.0"), 1))
+				if v.Result != verdict.Invalid {
 					t.Errorf("verdict with a wider page = %s %v, want invalid", v.Result, v.Reasons)
 				}
 				w.province(shanghai).Algorithms = []string{"SM2"}

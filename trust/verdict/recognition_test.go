@@ -213,7 +213,8 @@ func TestRecognition(t *testing.T) {
 		if !slices.Equal(findingsOf(v), codes{r.code}) || sent.Home.Province != r.sentTo || len(v.Candidates) != r.among {
 			t.Errorf("%s: %v with candidates %v, sent to %q; want %s with %d, sent to %q", name, findingsOf(v), v.Candidates, sent.Home.Province, r.code, r.among, r.sentTo)
 		}
-		if want := map[bool]verdict.Result{true: verdict.Indeterminate, false: verdict.NotRead}[r.among > 0]; v.Result != want {
+		want := map[bool]verdict.Result{true: verdict.Indeterminate, false: verdict.NotRead}[r.among > 0]
+		if v.Result != want {
 			t.Errorf("%s: result %s, want %s", name, v.Result, want)
 		}
 		if r.sentTo != "" && (!sent.Home.Pattern.Fits(sent.Code.Text()) || (sent.Home.Pattern.Kind == pattern.Printed) != (r.code == verdict.CodePrinted)) {

@@ -24,7 +24,8 @@ func TestOnlyTheSoleIssuerLiftsTheSuspensionOfANumber(t *testing.T) {
 		w.say(shanghai, police, 1, statuslog.Event{Subject: number, Status: statuslog.StatusSuspended, Effective: issued})
 		w.say(shanghai, lifter, 2, statuslog.Event{Subject: number, Status: statuslog.StatusValid, Effective: issued + 1, SourceCode: statement.SourceCode(1)})
 		view := w.view()
-		if got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.Active); got != want {
+		got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.Active)
+		if got != want {
 			t.Errorf("after a valid event of %s, the status is %q, want %q", lifter, got, want)
 		}
 	}

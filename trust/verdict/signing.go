@@ -80,7 +80,8 @@ func (j *judgement) judgeSigning(v *Verdict, use *signing, c *signingCodes, what
 		}
 	}
 	later := !use.undated && !use.at.IsZero() && use.at < state.Since
-	switch suspended, stolen := state.Status == statuslog.StatusSuspended, state.Status == statuslog.StatusRevoked; {
+	suspended, stolen := state.Status == statuslog.StatusSuspended, state.Status == statuslog.StatusRevoked
+	switch {
 	case state.Status == statuslog.StatusInDoubt:
 		v.report(StatusInDoubt, detail)
 	case suspended && use.logOpen && j.pastGrace(use.province):

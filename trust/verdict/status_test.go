@@ -590,7 +590,8 @@ func TestLookupsDoNotGrowWithTheAuthorities(t *testing.T) {
 		}
 		return counted.lookups
 	}
-	if few, many := lookups(1), lookups(8); many > few {
+	few, many := lookups(1), lookups(8)
+	if many > few {
 		t.Errorf("%d lookups with 8 authorities under the CA, want at most %d as with one", many, few)
 	}
 }

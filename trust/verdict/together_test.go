@@ -36,7 +36,8 @@ func TestTogether(t *testing.T) {
 		}
 	}
 	verdict.VerifyTogether(nil, all, found)
-	if got := verdict.Judge(nil, nil, good, verdict.Input{Now: now, Signature: found[1]}); got.Result != verdict.Indeterminate {
+	got := verdict.Judge(nil, nil, good, verdict.Input{Now: now, Signature: found[1]})
+	if got.Result != verdict.Indeterminate {
 		t.Errorf("without a registry a credential is %s, want indeterminate", got.Result)
 	}
 }

@@ -24,7 +24,8 @@ func TypeName(face []credential.Claim) string {
 			if fields.Of(c.Name) != field {
 				continue
 			}
-			if n := utf8.RuneCountInString(c.Value); n > 0 && n <= maxTypeName && !strings.ContainsAny(c.Value, "0123456789") && !slices.ContainsFunc(face, namesHolder) {
+			n := utf8.RuneCountInString(c.Value)
+			if n > 0 && n <= maxTypeName && !strings.ContainsAny(c.Value, "0123456789") && !slices.ContainsFunc(face, namesHolder) {
 				return c.Value
 			}
 			break

@@ -39,7 +39,8 @@ func (j *judgement) unlisted(detail string) *Verdict {
 	o.judgeContent()
 	o.judgeListedKey()
 	o.judgeRevocations()
-	if refused := o.judgeRefused(); o.rsaUngranted(o.searched()...) { // no list could have its key, so its absence shows nothing
+	refused := o.judgeRefused()
+	if o.rsaUngranted(o.searched()...) { // no list could have its key, so its absence shows nothing
 		o.v.once(AlgorithmNotAccepted, rsaDetail)
 	} else if !refused {
 		o.judgeClaim()

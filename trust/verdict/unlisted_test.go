@@ -279,7 +279,8 @@ func TestClaimed(t *testing.T) {
 	w.q.Disclose = true
 	strangersPaper(w)
 	v := w.judge()
-	if c := v.Claimed; c.Name != "某市市场监督管理局" || c.Authority != stranger || !c.Signed || !c.ChainsToRoot || c.Seal == "" || !strings.Contains(c.CertifiedBy, "test CA") {
+	c := v.Claimed
+	if c.Name != "某市市场监督管理局" || c.Authority != stranger || !c.Signed || !c.ChainsToRoot || c.Seal == "" || !strings.Contains(c.CertifiedBy, "test CA") {
 		t.Errorf("claimed = %+v, want the certificate's name and CA, the code and the seal, signed and chained", c)
 	}
 	if v.Issuer != nil || v.Credential.Face != nil || v.Credential.TypeName != "" {

@@ -76,7 +76,8 @@ func TestUnreadable(t *testing.T) {
 	}
 	// Every stage of the QR reader has its own code.
 	for _, stage := range []qrcode.Stage{qrcode.StageSize, qrcode.StagePayload, qrcode.StagePrefix, qrcode.StageBase45, qrcode.StageCompression, qrcode.StageCOSE, qrcode.StageClaims} {
-		if v := verdict.Unreadable(nil, &qrcode.Error{Stage: stage}, verdict.Input{Now: now}); v.Has(verdict.Malformed) {
+		v := verdict.Unreadable(nil, &qrcode.Error{Stage: stage}, verdict.Input{Now: now})
+		if v.Has(verdict.Malformed) {
 			t.Errorf("Unreadable of stage %s = %v, want a code of its own", stage, findingsOf(v))
 		}
 	}

@@ -83,7 +83,8 @@ func TestEvidenceAndTimes(t *testing.T) {
 	}
 	// A list that was searched without success is evidence too.
 	w.c.Anchor = "nobody"
-	if got, want := w.judge().Reasons[0].Detail, "its signer is listed as police of 310000, which does not cover this credential"; got != want {
+	got, want := w.judge().Reasons[0].Detail, "its signer is listed as police of 310000, which does not cover this credential"
+	if got != want {
 		t.Errorf("detail of an unknown anchor = %s, want %s", got, want)
 	}
 	if e := w.judge().Evidence; e.NationalList != 1 || e.TrustList == nil || e.Head == nil {

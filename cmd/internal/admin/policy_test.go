@@ -106,7 +106,8 @@ func TestEachRoleSignsOnlyItsStatements(t *testing.T) {
 			if want := slices.Contains(strings.Fields(s.roles), string(role)); (err == nil) != want {
 				t.Errorf("Sign(%s, %.70q) = %v, want allowed: %t", role, s.message, err, want)
 			}
-			if m := got.HighWaterMark; err == nil && ((m == nil && s.series != "") || (m != nil && (m.Series != s.series || m.Number == 0))) {
+			m := got.HighWaterMark
+			if err == nil && ((m == nil && s.series != "") || (m != nil && (m.Series != s.series || m.Number == 0))) {
 				t.Errorf("the high-water mark of %s = %v, want one of %q", got.Kind, m, s.series)
 			}
 			if longer := slices.Concat(s.message, []byte("\n!")); err == nil {

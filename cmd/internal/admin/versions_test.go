@@ -69,7 +69,8 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 		"request of a province":   ofProvince,
 		"request of an authority": ofAuthority,
 	} {
-		if want := "version 2, but this program reads only version 1; install a newer release"; !strings.HasSuffix(fmt.Sprint(err), want) ||
+		want := "version 2, but this program reads only version 1; install a newer release"
+		if !strings.HasSuffix(fmt.Sprint(err), want) ||
 			!strings.Contains(err.Error(), string(trust.UnsupportedVersion)) {
 			t.Errorf("%s: %v, want %s and %q", name, err, trust.UnsupportedVersion, want)
 		}

@@ -75,7 +75,8 @@ func (c *collector) api(ctx context.Context) {
 		return client.WhileBusy(ctx, func() ([]byte, error) { return n.Raw(ctx, path) })
 	}
 	_, err = get("/v1/cluster/members")
-	if problem, ok := errors.AsType[*client.ProblemError](err); err == nil || (ok && problem.Status == http.StatusUnauthorized) {
+	problem, ok := errors.AsType[*client.ProblemError](err)
+	if err == nil || (ok && problem.Status == http.StatusUnauthorized) {
 		login.observed(ok, "请求 /v1/cluster/members %s", pick(ok, "得到 401", "成功"))
 	} else {
 		login.skipped(notReached + say(err))

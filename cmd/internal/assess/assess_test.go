@@ -81,7 +81,8 @@ func TestPlainNode(t *testing.T) {
 	}
 	var html strings.Builder
 	r.Node = "<script>"
-	if err := r.WriteHTML(&html); err != nil || regexp.MustCompile(`<script|src=|href="[^#]|%!|`+nodetest.Passphrase).MatchString(html.String()) {
+	err := r.WriteHTML(&html)
+	if err != nil || regexp.MustCompile(`<script|src=|href="[^#]|%!|`+nodetest.Passphrase).MatchString(html.String()) {
 		t.Errorf("WriteHTML = %v, want a self-contained page without secrets:\n%s", err, &html)
 	}
 	cfg.NationalPin = r.Configuration.String()

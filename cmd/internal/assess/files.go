@@ -61,7 +61,8 @@ func (c *collector) signedFiles() {
 		c.check("files/signed", "配置带有 SM2 签名", "hutong province set signed-configuration").setting(false, "文件没有签名")
 		return
 	}
-	if p := c.check("files/pin", "配置的签名密钥与固定值一致", ""); source.Pin == "" {
+	p := c.check("files/pin", "配置的签名密钥与固定值一致", "")
+	if source.Pin == "" {
 		p.skipped("未设置环境变量 " + signedfile.PinVariable)
 	} else {
 		p.observed(true, "加载配置时已比对 %s", source.Pin)

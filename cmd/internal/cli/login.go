@@ -43,7 +43,8 @@ func (in *invocation) identity() identity {
 	if id.token == "" && id.login == "" {
 		id.token, id.login = p.Token, p.Login
 		// The profile knows a mirror that --node names without the prefix, which would keep the token from it.
-		if nodes, _ := Nodes(c); slices.ContainsFunc(nodes, func(a string) bool { return p.IsMirror(a) && !strings.HasPrefix(a, client.MirrorPrefix) }) {
+		nodes, _ := Nodes(c)
+		if slices.ContainsFunc(nodes, func(a string) bool { return p.IsMirror(a) && !strings.HasPrefix(a, client.MirrorPrefix) }) {
 			id.token = ""
 		}
 	}

@@ -24,7 +24,8 @@ func Run(root *cobra.Command, args []string, in io.Reader, out, errs io.Writer) 
 	if len(args) > 0 && args[0] == "help" { // one way to the help, so that it too names a misspelled command
 		args = append(slices.Clone(args[1:]), "--help")
 	}
-	if i := slices.Index(args, "--version"); i >= 0 && !slices.ContainsFunc(args[:i], func(arg string) bool { return !strings.HasPrefix(arg, "--") }) {
+	i := slices.Index(args, "--version")
+	if i >= 0 && !slices.ContainsFunc(args[:i], func(arg string) bool { return !strings.HasPrefix(arg, "--") }) {
 		args = slices.Concat([]string{"version"}, args[:i], args[i+1:])
 	}
 	root.SetArgs(args)

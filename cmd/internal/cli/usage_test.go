@@ -71,7 +71,8 @@ func TestMessageHasNoWordsOfLibraries(t *testing.T) {
 		"reading: not a tar archive":        tar.ErrHeader,
 		"reading: the data ends too early":  io.ErrUnexpectedEOF,
 	} {
-		if got := Message(fmt.Errorf("reading: %w", err)); !strings.Contains(got, want) || strings.Contains(got, "secret") {
+		got := Message(fmt.Errorf("reading: %w", err))
+		if !strings.Contains(got, want) || strings.Contains(got, "secret") {
 			t.Errorf("Message(%v) = %q, want %q in it", err, got, want)
 		}
 	}

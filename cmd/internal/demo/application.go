@@ -34,7 +34,8 @@ func (s *story) applied(ctx context.Context) error {
 	if err := s.keepDocument("sealed.pdf", p.text); err != nil {
 		return err
 	}
-	if err := s.judge(ctx, phrase.New("sealed PDF, no status"), p, at, expect{"indeterminate", "file-status-not-stated"}); err != nil {
+	err = s.judge(ctx, phrase.New("sealed PDF, no status"), p, at, expect{"indeterminate", "file-status-not-stated"})
+	if err != nil {
 		return err
 	}
 	state := func(step phrase.Text, kind, status string, expected expect) error {

@@ -29,20 +29,24 @@ func (s *story) documents(ctx context.Context) error {
 	if err := s.keepDocument("photo.jpg", photo); err != nil {
 		return err
 	}
-	if err := s.verify(ctx, phrase.New("photo of a code"), from, verdict.Request{Credential: photo}, at, expect{"valid", "part-judged"}); err != nil {
+	err = s.verify(ctx, phrase.New("photo of a code"), from, verdict.Request{Credential: photo}, at, expect{"valid", "part-judged"})
+	if err != nil {
 		return err
 	}
-	if err := s.verify(ctx, phrase.New("only a link"), from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""}); err != nil {
+	err = s.verify(ctx, phrase.New("only a link"), from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""})
+	if err != nil {
 		return err
 	}
 	good, altered, err := s.sealedDocuments(from)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.awaitSubjectKey(ctx, from, good), s.keepDocument("sealed.ofd", good), s.keepDocument("altered.ofd", altered)); err != nil {
+	err = errors.Join(s.awaitSubjectKey(ctx, from, good), s.keepDocument("sealed.ofd", good), s.keepDocument("altered.ofd", altered))
+	if err != nil {
 		return err
 	}
-	if err := s.verify(ctx, phrase.New("sealed OFD"), from, verdict.Request{Credential: good}, at, expect{"valid", "status-not-published"}); err != nil {
+	err = s.verify(ctx, phrase.New("sealed OFD"), from, verdict.Request{Credential: good}, at, expect{"valid", "status-not-published"})
+	if err != nil {
 		return err
 	}
 	return s.verify(ctx, phrase.New("OFD, page altered"), from, verdict.Request{Credential: altered}, at, expect{"invalid", "signature-invalid"})

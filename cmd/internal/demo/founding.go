@@ -164,7 +164,8 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 		}
 	}
 	if m == w.visit.home {
-		if err := m.List.SetCounterFields(list.CounterFields{Type: typeDriving, Fields: []string{vehicleClass}}, now()); err != nil {
+		err := m.List.SetCounterFields(list.CounterFields{Type: typeDriving, Fields: []string{vehicleClass}}, now())
+		if err != nil {
 			return err
 		}
 	}

@@ -176,7 +176,8 @@ func (g *gm) protectStore(ctx context.Context, v *visit) error {
 		{File: filepath.Join(v.storeDir, licencestore.NodeTokenFile), Role: keyclient.RoleSecret},
 		{File: filepath.Join(v.storeDir, licencestore.AdminTokenFile), Role: keyclient.RoleSecret},
 	}
-	if err := errors.Join(keydir.Import(tokens, m.users.protector), m.issuePair(storePair, "store", "127.0.0.1")); err != nil {
+	err := errors.Join(keydir.Import(tokens, m.users.protector), m.issuePair(storePair, "store", "127.0.0.1"))
+	if err != nil {
 		return err
 	}
 	v.store.Args = append(v.store.Args, "--tlcp-server-cert", m.path(storePair), "--tlcp-client-ca", m.path(province.TLCPCAFile))

@@ -57,14 +57,16 @@ func (w *world) createVisit() (err error) {
 		id, r := a.ID+"-copies", a.Request
 		dir := filepath.Join(v.home.Dir(), id)
 		a.copyMaker, sealers = new(issuer), append(sealers, "--issuer", dir)
-		if a.copyMaker.Authority, err = authority.Create(dir, v.home.users.protector, v.home.Code, r.Authority, r.Name, id); err != nil {
+		a.copyMaker.Authority, err = authority.Create(dir, v.home.users.protector, v.home.Code, r.Authority, r.Name, id)
+		if err != nil {
 			return err
 		}
 	}
 	if v.hall, err = identifier.MakeUSCC("12", string(v.away.Code), "00000009"); err != nil {
 		return err
 	}
-	if v.clerk, err = w.newAccount(v.away, access.Principal{Name: "hall", Role: access.RoleRequester, Office: string(v.hall)}); err != nil {
+	v.clerk, err = w.newAccount(v.away, access.Principal{Name: "hall", Role: access.RoleRequester, Office: string(v.hall)})
+	if err != nil {
 		return err
 	}
 	platform := access.Principal{Name: "holders", Role: access.RoleHolders, Machine: w.gm != nil}

@@ -97,7 +97,8 @@ func (s *story) judgedEverywhere(ctx context.Context) error {
 		}
 		s.valid[m] = p
 		for _, at := range s.others(m) {
-			if err := s.judge(ctx, phrase.New("%s %s → %s", m.short, m.title, at.short), p, at, expect{"valid", ""}); err != nil {
+			err := s.judge(ctx, phrase.New("%s %s → %s", m.short, m.title, at.short), p, at, expect{"valid", ""})
+			if err != nil {
 				return err
 			}
 		}
@@ -253,7 +254,8 @@ func (s *story) revokeNew(ctx context.Context, m *member) error {
 func (s *story) suspendedAndReinstated(ctx context.Context) error {
 	s.heading("Suspended and reinstated")
 	p := s.valid[s.members[1]]
-	if err := s.change(ctx, phrase.New("%s suspends", p.from.short), p, statuslog.StatusSuspended, expect{"invalid", "credential-suspended"}); err != nil {
+	err := s.change(ctx, phrase.New("%s suspends", p.from.short), p, statuslog.StatusSuspended, expect{"invalid", "credential-suspended"})
+	if err != nil {
 		return err
 	}
 	return s.change(ctx, phrase.New("%s reinstates", p.from.short), p, statuslog.StatusValid, expect{"valid", ""})
@@ -272,7 +274,8 @@ func (s *story) leaderKilled(ctx context.Context) error {
 	}
 	killed := time.Now()
 	s.add(Line{Step: phrase.New("kill -9 %s", leader.Name), At: string(m.Code)})
-	if err := s.judge(ctx, phrase.New("%s still verifies", m.short), s.valid[other], m, expect{"valid", ""}); err != nil {
+	err = s.judge(ctx, phrase.New("%s still verifies", m.short), s.valid[other], m, expect{"valid", ""})
+	if err != nil {
 		return err
 	}
 	electing, cancel := context.WithTimeout(ctx, spreadWithin)

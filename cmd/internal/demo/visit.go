@@ -171,7 +171,8 @@ func (t *visitStory) checkUses(ctx context.Context) error {
 			return fmt.Errorf("no record of query %s", id)
 		}
 	}
-	if third := t.members[1]; !slices.ContainsFunc(seen.Uses, func(u api.Use) bool { return u.Province == third.Code }) {
+	third := t.members[1]
+	if !slices.ContainsFunc(seen.Uses, func(u api.Use) bool { return u.Province == third.Code }) {
 		return fmt.Errorf("no record from %s", third.short)
 	}
 	return nil

@@ -84,7 +84,8 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 		return err
 	}
 	options := coordinator.Options{Operator: "Hutong demo", Keys: 3, Threshold: 2}
-	if w.coordinator, err = founding.CreateCoordinator(filepath.Join(dir, "national"), national.protector, options, now); err != nil {
+	w.coordinator, err = founding.CreateCoordinator(filepath.Join(dir, "national"), national.protector, options, now)
+	if err != nil {
 		return err
 	}
 	for _, c := range cast {

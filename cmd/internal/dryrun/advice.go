@@ -15,7 +15,8 @@ func (g *Group) advise() {
 		return
 	}
 	for _, r := range g.Reasons {
-		if text := g.correction(r.Finding); text.Format != "" && !slices.ContainsFunc(g.Correct, func(t phrase.Text) bool { return t.Format == text.Format }) {
+		text := g.correction(r.Finding)
+		if text.Format != "" && !slices.ContainsFunc(g.Correct, func(t phrase.Text) bool { return t.Format == text.Format }) {
 			g.Correct = append(g.Correct, text)
 		}
 	}

@@ -135,7 +135,8 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 		}
 		switch n := n.(type) {
 		case *ast.CallExpr:
-			if f, ok := n.Fun.(*ast.SelectorExpr); ok && r.info.Uses[f.Sel] != nil && short(r.info.Uses[f.Sel]) == "slices.Sorted" {
+			f, ok := n.Fun.(*ast.SelectorExpr)
+			if ok && r.info.Uses[f.Sel] != nil && short(r.info.Uses[f.Sel]) == "slices.Sorted" {
 				if inner, ok := n.Args[0].(*ast.CallExpr); ok {
 					ast.Inspect(inner.Fun, func(n ast.Node) bool {
 						sorted[n] = true
@@ -150,7 +151,8 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 		case *ast.GoStmt, *ast.SelectStmt:
 			fault("goroutines", "which is first is chance")
 		case *ast.BinaryExpr:
-			if b, ok := r.info.Types[n].Type.Underlying().(*types.Basic); ok && b.Info()&(types.IsFloat|types.IsComplex) != 0 && n.Op != token.EQL {
+			b, ok := r.info.Types[n].Type.Underlying().(*types.Basic)
+			if ok && b.Info()&(types.IsFloat|types.IsComplex) != 0 && n.Op != token.EQL {
 				fault("a fraction", "processors round differently; count in whole numbers")
 			}
 		case *ast.Ident:

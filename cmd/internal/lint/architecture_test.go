@@ -25,10 +25,12 @@ func TestArchitecture(t *testing.T) {
 			if o == nil || o.Pkg() != store {
 				continue
 			}
-			if v, ok := o.(*types.Var); ok && v.Embedded() && store.Scope().Lookup("deleter").(*types.Func).Scope().Contains(o.Pos()) {
+			v, ok := o.(*types.Var)
+			if ok && v.Embedded() && store.Scope().Lookup("deleter").(*types.Func).Scope().Contains(o.Pos()) {
 				continue // local to a function that is not inlined, so no importer reaches it
 			}
-			if fieldOrMethod := o.Parent() == nil && o.Name() != "_"; fieldOrMethod && strings.Contains(o.Type().String(), "pebble/v2.") {
+			fieldOrMethod := o.Parent() == nil && o.Name() != "_"
+			if fieldOrMethod && strings.Contains(o.Type().String(), "pebble/v2.") {
 				t.Errorf("%s names a type of Pebble, which slows the build of every importer", o)
 			}
 		}

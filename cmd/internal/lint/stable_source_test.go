@@ -122,7 +122,8 @@ func (r *release) resolve(in declaration, x ast.Expr) (d declaration, spec *ast.
 	case *ast.SelectorExpr:
 		for _, i := range in.file.Imports {
 			dir, own := strings.CutPrefix(strings.Trim(i.Path.Value, `"`), module+"/")
-			if name := types.ExprString(x.X); own && ((i.Name == nil && path.Base(dir) == name) || (i.Name != nil && i.Name.Name == name)) {
+			name := types.ExprString(x.X)
+			if own && ((i.Name == nil && path.Base(dir) == name) || (i.Name != nil && i.Name.Name == name)) {
 				d = r.declarations(dir)[x.Sel.Name]
 			}
 		}
@@ -135,7 +136,8 @@ func (r *release) resolve(in declaration, x ast.Expr) (d declaration, spec *ast.
 func (r *release) constants(dir, typeName string) map[string]string {
 	all := map[string]string{}
 	for name, d := range r.declarations(dir) {
-		if v, ok := d.node.(*ast.ValueSpec); ok && ast.IsExported(name) && v.Type != nil && types.ExprString(v.Type) == typeName && v.Values != nil {
+		v, ok := d.node.(*ast.ValueSpec)
+		if ok && ast.IsExported(name) && v.Type != nil && types.ExprString(v.Type) == typeName && v.Values != nil {
 			if literal, ok := v.Values[0].(*ast.BasicLit); ok {
 				all[name] = literal.Value
 			}

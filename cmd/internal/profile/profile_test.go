@@ -56,7 +56,8 @@ func TestReadRejects(t *testing.T) {
 		`{"name":"a","nodes":["http://a"],"token":"secret\nHeader: x"}`, `{"name":"a","nodes":["http://a"],"ca":"x"}`,
 		`{"name":"a","nodes":["http://a"],"region":"31"}`, `{"name":"a","nodes":["http://a"]} x`,
 	} {
-		if _, err := Read(put(t, filepath.Join(t.TempDir(), File), text, 0o600)); err == nil || strings.Contains(err.Error(), "secret") {
+		_, err := Read(put(t, filepath.Join(t.TempDir(), File), text, 0o600))
+		if err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("Read(%s) = %v, want an error without the token", text, err)
 		}
 	}

@@ -71,7 +71,8 @@ func sealedOFDs() []definition {
 	// licence shows a licence with an identifier, and then calls then, which may be nil.
 	licence := func(then func(*showing, ofdtest.Files), metadata ...string) func(*showing) {
 		return func(s *showing) {
-			if files := s.showOFD(s.listedSigner(), append([]string{"证照标识", usualIdentifier}, metadata...)...); then != nil {
+			files := s.showOFD(s.listedSigner(), append([]string{"证照标识", usualIdentifier}, metadata...)...)
+			if then != nil {
 				then(s, files)
 			}
 		}

@@ -199,7 +199,8 @@ func (c *codeDraft) sign() []byte {
 	if c.cose != nil {
 		return c.cose
 	}
-	if id := c.key.Public().ID(); c.kid == nil {
+	id := c.key.Public().ID()
+	if c.kid == nil {
 		c.kid = id[:8]
 	}
 	header := cborFields{1: -70001, 4: c.kid, 16: codeMediaType}

@@ -153,7 +153,8 @@ func (a *Verifier) BasisOf(tx *state.ReadTx, p *registry.Province, l *list.Docum
 // markExcess proposes MarkLeaves commands until the remaining indexes fit into the command with the list. It returns those.
 func (a *Verifier) markExcess(ctx context.Context, p *registry.Province, verified []uint64) ([]uint64, error) {
 	for len(verified) > state.MaxVerifiedLeaves {
-		if _, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{Province: p.Code, Verified: verified[:state.MaxVerifiedLeaves]}); err != nil {
+		_, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{Province: p.Code, Verified: verified[:state.MaxVerifiedLeaves]})
+		if err != nil {
 			return nil, fmt.Errorf("marking verified leaves of %s: %w", p.Code, err)
 		}
 		verified = verified[state.MaxVerifiedLeaves:]

@@ -223,7 +223,8 @@ func tailOf(tx *state.ReadTx, u registry.Update, h *head.Document) (*tail, error
 		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d", u.Province, u.From, base.Size())
 	}
 	t := &tail{stage: stage, from: base.Size(), leaves: after(u, base)}
-	if _, err = base.Extend(t.leaves, h.Log.Size, h.Log.Root); err != nil && stage.Staged != nil && u.From <= stage.Tree.Size() {
+	_, err = base.Extend(t.leaves, h.Log.Size, h.Log.Root)
+	if err != nil && stage.Staged != nil && u.From <= stage.Tree.Size() {
 		t.from, t.leaves, t.other = stage.Tree.Size(), after(u, stage.Tree), true
 		_, err = stage.Tree.Extend(t.leaves, h.Log.Size, h.Log.Root)
 	}

@@ -86,7 +86,8 @@ func TestFullWindowOpens(t *testing.T) {
 		"expired":      func(*fixture) { time.Sleep(expiry) },
 	} {
 		run(t, func(t *testing.T, f *fixture) {
-			if first, second := f.write(bulk), f.write(bulk); first != nil || !errors.Is(second, state.ErrBusy) {
+			first, second := f.write(bulk), f.write(bulk)
+			if first != nil || !errors.Is(second, state.ErrBusy) {
 				t.Fatalf("two large writes = %v, %v, want nil, busy", first, second)
 			}
 			n := 0
@@ -98,7 +99,8 @@ func TestFullWindowOpens(t *testing.T) {
 			}
 			open(f)
 			time.Sleep(2 * pollInterval)
-			if s, err := f.Status(), f.write(bulk); s.Bytes != 0 || s.Drain != 0 || s.Refused != 2 || err != nil {
+			s, err := f.Status(), f.write(bulk)
+			if s.Bytes != 0 || s.Drain != 0 || s.Refused != 2 || err != nil {
 				t.Errorf("%s: status %+v, write = %v, want no backlog, 2 refused, nil", name, s, err)
 			}
 		})
@@ -199,7 +201,8 @@ func TestSlowRaft(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		if s, err := f.Status(), f.write(batch("a", 1, 1, revoked)); s.Waiting != 20 || s.Refused != 10 || err != nil {
+		s, err := f.Status(), f.write(batch("a", 1, 1, revoked))
+		if s.Waiting != 20 || s.Refused != 10 || err != nil {
 			t.Errorf("status %+v, revocation = %v, want 20 waiting, 10 refused, nil", s, err)
 		}
 	})

@@ -132,7 +132,8 @@ func contentOf(events []statuslog.Event) trust.Digest {
 func (o *Operator) flush(authority string, parts []*part) {
 	number := o.nextNumber(authority)
 	for range maxAttempts {
-		if parts = slices.DeleteFunc(parts, func(p *part) bool { return o.finishRepeated(authority, p) }); len(parts) == 0 {
+		parts = slices.DeleteFunc(parts, func(p *part) bool { return o.finishRepeated(authority, p) })
+		if len(parts) == 0 {
 			return
 		}
 		reply, err := o.appendNumbered(authority, parts, number)

@@ -195,7 +195,8 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 					"at a node of %s lists them. `hutong cluster give-up %s` accepts that they are valid here until the authorities send them again", t.Province, v.Own)
 			}
 			err = s.follows(v, h)
-			if refusal, _ := trust.AsRefusal(err); refusal != nil && refusal.Code == trust.FromFuture && h.Province == v.Own {
+			refusal, _ := trust.AsRefusal(err)
+			if refusal != nil && refusal.Code == trust.FromFuture && h.Province == v.Own {
 				f.Problem = "an own head cannot be recovered until this node's clock is right: " + refusal.Detail
 				return f
 			}

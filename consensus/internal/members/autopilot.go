@@ -62,7 +62,8 @@ func (d *delegate) AutopilotConfig() *autopilot.Config {
 func (d *delegate) NotifyState(s *autopilot.State) {
 	old := d.monitor.state.Swap(s)
 	for id, now := range s.Servers {
-		if wasHealthy := old == nil || old.Servers[id] == nil || old.Servers[id].Health.Healthy; wasHealthy != now.Health.Healthy {
+		wasHealthy := old == nil || old.Servers[id] == nil || old.Servers[id].Health.Healthy
+		if wasHealthy != now.Health.Healthy {
 			d.cfg.Logger.Warn("the health of a node changed", "member", string(id), "healthy", now.Health.Healthy,
 				"last_contact", now.Stats.LastContact, "last_index", now.Stats.LastIndex)
 		}

@@ -107,7 +107,8 @@ func (n *Peers) registerFounders(ctx context.Context, own datadir.Identity) {
 		if i.IsZero() || !registrations[id].Incarnation.IsZero() || n.records.Removed(id) {
 			continue
 		}
-		if err := n.cfg.Register(ctx, Register{ID: id, Incarnation: i}); err != nil && n.core.Supervisor().Usable() == nil {
+		err := n.cfg.Register(ctx, Register{ID: id, Incarnation: i})
+		if err != nil && n.core.Supervisor().Usable() == nil {
 			n.cfg.Logger.Warn("the data directory of a node was not registered", "member", id, "error", err)
 		}
 	}

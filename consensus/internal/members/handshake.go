@@ -238,7 +238,8 @@ func (n *Peers) accept(conn net.Conn) (hello, error) {
 	} else if res.Status != statusLater {
 		n.cfg.Logger.Warn("a node was rejected", "member", theirs.ID, "why", res.Text)
 	}
-	if err := sendFrame(conn, res); err != nil || res.Status != statusAccepted || (theirs.Purpose != forRaft && theirs.Purpose != forCall) {
+	err = sendFrame(conn, res)
+	if err != nil || res.Status != statusAccepted || (theirs.Purpose != forRaft && theirs.Purpose != forCall) {
 		return theirs, cmp.Or(err, io.EOF)
 	}
 	return theirs, conn.SetDeadline(time.Time{})

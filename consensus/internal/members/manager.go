@@ -176,7 +176,8 @@ func (m *Manager) join(ctx context.Context, token trust.Digest, n NewMember) err
 	if len(servers) >= maxServers {
 		return trust.Refuse(trust.MemberExists, "the cluster has %d nodes, the limit is %d", len(servers), maxServers)
 	}
-	if err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), Token: token, Member: record, Reader: n.ReadOnly}); err != nil {
+	err := m.commit(ctx, &state.Enroll{Now: m.cfg.Now(), Token: token, Member: record, Reader: n.ReadOnly})
+	if err != nil {
 		return err
 	}
 	return m.core.SetServer(ctx, s)
@@ -269,7 +270,8 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 				return err
 			}
 		}
-		if err := m.core.Await(ctx, func(r *raft.Raft) raft.Future { return r.RemoveServer(s.ID, 0, m.cfg.Timeout()) }); err != nil {
+		err := m.core.Await(ctx, func(r *raft.Raft) raft.Future { return r.RemoveServer(s.ID, 0, m.cfg.Timeout()) })
+		if err != nil {
 			return err
 		}
 	}
@@ -280,7 +282,8 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 // state.ErrNoLeader, so that the request is retried on the next leader.
 func (m *Manager) releaseVoter(ctx context.Context, id string, force bool) error {
 	rest := replica.Without(m.core.Voters(), id)
-	switch reachable, want := len(m.monitor.reports(ctx, rest)), replica.Majority(rest); {
+	reachable, want := len(m.monitor.reports(ctx, rest)), replica.Majority(rest)
+	switch {
 	case len(rest) == 0:
 		return trust.Refuse(trust.NoQuorum, "%s is the last voter", id)
 	case reachable < want && !force:

@@ -171,7 +171,8 @@ func (m *Monitor) Has(id string) bool { return slices.Contains(replica.IDs(m.cor
 // Others returns the link to the other members and their ids. It omits nodes that have joined but never started.
 func (m *Monitor) Others() (link transport.Link, ids []string) {
 	for _, s := range m.core.Servers() {
-		if id := string(s.ID); id != m.cfg.NodeID && (s.Suffrage == raft.Voter || !m.records.Registrations()[id].Incarnation.IsZero()) {
+		id := string(s.ID)
+		if id != m.cfg.NodeID && (s.Suffrage == raft.Voter || !m.records.Registrations()[id].Incarnation.IsZero()) {
 			ids = append(ids, id)
 		}
 	}

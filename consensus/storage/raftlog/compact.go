@@ -92,9 +92,10 @@ func (l *Log) verify() (c Content, err error) {
 		return c, err
 	}
 	var indexes []uint64
-	if err := l.readOnly(l.path, func(db *bbolt.DB) error {
+	err = l.readOnly(l.path, func(db *bbolt.DB) error {
 		return walk(db, &c, func(index uint64) { indexes = append(indexes, index) })
-	}); err != nil {
+	})
+	if err != nil {
 		return c, err
 	}
 	if c.First != first || c.Last != last {

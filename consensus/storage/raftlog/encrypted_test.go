@@ -20,7 +20,8 @@ func TestEncryptedRefusesForgedEntries(t *testing.T) {
 	defer file.Close()
 	l := Encrypted{file, trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(rand.Reader))))}
 	var stored raft.Log
-	if err := errors.Join(l.StoreLog(&raft.Log{Index: 1, Term: 1, Data: []byte("x")}), file.GetLog(1, &stored)); err != nil {
+	err := errors.Join(l.StoreLog(&raft.Log{Index: 1, Term: 1, Data: []byte("x")}), file.GetLog(1, &stored))
+	if err != nil {
 		t.Fatal(err)
 	}
 	for want, data := range map[error][]byte{atrest.ErrAltered: stored.Data, atrest.ErrPlain: []byte("x")} {

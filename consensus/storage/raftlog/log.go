@@ -58,10 +58,11 @@ func openSynced(path string, synced bool) (*Log, error) {
 		}
 	}
 	l := &Log{path: path}
-	if err := l.guard(func() (err error) {
+	err = l.guard(func() (err error) {
 		l.bolt, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options(), NoSync: !synced, MsgpackUseNewTimeFormat: true})
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		if errors.Is(err, bbolterrors.ErrTimeout) {
 			err = fmt.Errorf("opening %s: %w", path, ErrInUse)
 		}

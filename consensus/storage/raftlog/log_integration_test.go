@@ -72,7 +72,8 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 		var got raft.Log
 		err := l.GetLog(index, &got)
 		if err == nil {
-			if want := entry(index, got.Term); !bytes.Equal(got.Data, want.Data) || got.Index != index || got.Type != want.Type || (got.Term != 1 && index < high) {
+			want := entry(index, got.Term)
+			if !bytes.Equal(got.Data, want.Data) || got.Index != index || got.Type != want.Type || (got.Term != 1 && index < high) {
 				t.Fatalf("GetLog(%d) with %s is not what was stored", index, what)
 			}
 		} else if disk.IsDamaged(err) {
@@ -130,7 +131,8 @@ func TestCompact(t *testing.T) {
 	if err != nil || s.Content.First != 591 || s.Content.Last != 600 || s.Content.Records != 11 {
 		t.Errorf("Compact() = %+v, %v, want entries 591 to 600", s, err)
 	}
-	if info, err := os.Stat(path); err != nil || info.Size() != s.After || s.After*2 > s.Before || info.Mode().Perm() != 0o600 {
+	info, err := os.Stat(path)
+	if err != nil || info.Size() != s.After || s.After*2 > s.Before || info.Mode().Perm() != 0o600 {
 		t.Errorf("Compact() from %d bytes left %d, %v with mode %v, want less than half of it, for the owner alone", s.Before, s.After, err, info.Mode())
 	}
 	wantEntries(t, open(t, path), 591, 600)

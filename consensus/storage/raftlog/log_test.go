@@ -148,14 +148,15 @@ func sample(t testing.TB, high uint64) (path string, content []byte) {
 	path = filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
 	fill(t, l, 1, high, 1)
-	if err := errors.Join(l.SetUint64([]byte("CurrentTerm"), 3), l.SetUint64([]byte("LastVoteTerm"), 3), l.Set([]byte("LastVoteCand"), []byte("n1"))); err != nil {
+	err := errors.Join(l.SetUint64([]byte("CurrentTerm"), 3), l.SetUint64([]byte("LastVoteTerm"), 3), l.Set([]byte("LastVoteCand"), []byte("n1")))
+	if err != nil {
 		t.Fatal(err)
 	}
 	fill(t, l, high+1, high+1, 3)
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	content, err := os.ReadFile(path)
+	content, err = os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -227,7 +228,8 @@ func TestLogWithoutTermAndEntriesIsNew(t *testing.T) {
 		t.Fatal(err)
 	}
 	l = open(t, path)
-	if err := errors.Join(l.SetUint64([]byte("CurrentTerm"), 1), l.bolt.DeleteRange(endKey, endKey), l.Close()); err != nil {
+	err := errors.Join(l.SetUint64([]byte("CurrentTerm"), 1), l.bolt.DeleteRange(endKey, endKey), l.Close())
+	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(path); !disk.IsDamaged(err) {
@@ -239,12 +241,14 @@ func TestLogOfALaterFormatIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
 	record := []byte{format + 1}
-	if err := errors.Join(l.bolt.Set(stableKey, binary.BigEndian.AppendUint32(record, crc32.Checksum(record, castagnoli))), l.Close()); err != nil {
+	err := errors.Join(l.bolt.Set(stableKey, binary.BigEndian.AppendUint32(record, crc32.Checksum(record, castagnoli))), l.Close())
+	if err != nil {
 		t.Fatal(err)
 	}
 	for range 2 { // the first attempt must not replace the record
 		_, err := Open(path)
-		if want := "format version 2, but this program reads only version 1"; err == nil || disk.IsDamaged(err) || !strings.Contains(err.Error(), want) {
+		want := "format version 2, but this program reads only version 1"
+		if err == nil || disk.IsDamaged(err) || !strings.Contains(err.Error(), want) {
 			t.Errorf("Open() = %v, want %q and no damage", err, want)
 		}
 	}

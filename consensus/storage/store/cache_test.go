@@ -83,10 +83,11 @@ func TestPeekReadsOneDataBlock(t *testing.T) {
 	v, found := settled(t, s), 0
 	asked, _ := blocksRead(s, func() {
 		for position := uint64(parts - 1); position < parts; position -= 2 { // downwards, or Pebble would step instead of seeking
-			if err := v.Peek(PartKey("310000", position, 0), func([]byte) error {
+			err := v.Peek(PartKey("310000", position, 0), func([]byte) error {
 				found++
 				return nil
-			}); err != nil {
+			})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -43,10 +43,11 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 		t.Helper()
 		before := db.Metrics().Filter
 		for i := range asked {
-			if err := v.ScanPrefix(EventPrefix("310000", 1, subject(kind, i)), func(_, _ []byte) error {
+			err := v.ScanPrefix(EventPrefix("310000", 1, subject(kind, i)), func(_, _ []byte) error {
 				found++
 				return nil
-			}); err != nil {
+			})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

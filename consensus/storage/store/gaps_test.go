@@ -37,7 +37,8 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 	whole := trusttest.Must(ReadFile(fs, manifest, 1<<20))
 
 	check(disk.WriteSynced(fs, manifest, bytes.NewReader(short)))
-	if _, err := Open(cfg); !disk.IsDamaged(err) || !strings.Contains(err.Error(), "it continues entry 1, but the earlier files end at entry 0") {
+	_, err := Open(cfg)
+	if !disk.IsDamaged(err) || !strings.Contains(err.Error(), "it continues entry 1, but the earlier files end at entry 0") {
 		t.Fatalf("Open with a shortened manifest = %v, want a gap", err)
 	}
 	check(disk.WriteSynced(fs, manifest, bytes.NewReader(whole)))

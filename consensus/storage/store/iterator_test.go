@@ -39,7 +39,8 @@ func TestIteratorsAreSharedAndClosed(t *testing.T) {
 		}
 	}
 	stop := errors.New("enough")
-	if err := v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error { return stop }); !errors.Is(err, stop) {
+	err = v.ScanPrefix(EventPrefix("310000", 1, subjects[0]), func(_, _ []byte) error { return stop })
+	if !errors.Is(err, stop) {
 		t.Errorf("ScanPrefix = %v, want what the callback returned", err)
 	}
 	var group sync.WaitGroup

@@ -52,21 +52,23 @@ func TestFiltersStayInTheCache(t *testing.T) {
 		binary.BigEndian.PutUint64(s[:], n*(math.MaxUint64/(2*events)))
 		return s
 	}
-	if err := s.Fill("events", func(put func(key, value []byte)) {
+	err := s.Fill("events", func(put func(key, value []byte)) {
 		for n := range uint64(events) {
 			put(EventKey("310000", 1, subject(2*n), "police", n, 0), nil)
 		}
-	}); err != nil {
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	v := settled(t, s)
 	ask := func() {
 		for i := range uint64(asked) {
 			n, found := i*(2*events/asked)+i%2, uint64(0)
-			if err := v.ScanPrefix(EventPrefix("310000", 1, subject(n)), func(_, _ []byte) error {
+			err := v.ScanPrefix(EventPrefix("310000", 1, subject(n)), func(_, _ []byte) error {
 				found++
 				return nil
-			}); err != nil || found != 1-n%2 {
+			})
+			if err != nil || found != 1-n%2 {
 				t.Fatalf("subject %d: %d events, %v, want %d", n, found, err, 1-n%2)
 			}
 		}

@@ -136,7 +136,8 @@ func TestOptionsAreUnchanged(t *testing.T) {
 }
 
 func TestErrorOfPebbleIsReturned(t *testing.T) {
-	if db, err := pebbledb.Open("db", &pebble.Options{FS: vfs.NewMem(), ErrorIfNotExists: true}, 0); db != nil || err == nil {
+	db, err := pebbledb.Open("db", &pebble.Options{FS: vfs.NewMem(), ErrorIfNotExists: true}, 0)
+	if db != nil || err == nil {
 		t.Errorf("Open(missing database) = %v, %v, want an error", db, err)
 	}
 }

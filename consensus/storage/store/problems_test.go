@@ -57,7 +57,8 @@ func TestBackgroundErrorsAreReported(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("no background error was reported within a minute")
 	}
-	if got := s.Problems(); got.BackgroundErrors == 0 || !strings.Contains(got.LastError, "no space") || got.ErrorAt.IsZero() {
+	got := s.Problems()
+	if got.BackgroundErrors == 0 || !strings.Contains(got.LastError, "no space") || got.ErrorAt.IsZero() {
 		t.Errorf("Problems() = %+v, want the error", got)
 	}
 	if got := s.Size(); got.DiskBytes == 0 {

@@ -223,7 +223,8 @@ func TestRestoreRefuses(t *testing.T) {
 	newer := bytes.Clone(archive)
 	newer[len(magic)-1]++
 	cases["a later version"] = newer
-	if _, err := ReadHeader(bytes.NewReader(newer)); !strings.Contains(fmt.Sprint(err), "version 2, but this program reads only version 1") {
+	_, err := ReadHeader(bytes.NewReader(newer))
+	if !strings.Contains(fmt.Sprint(err), "version 2, but this program reads only version 1") {
 		t.Errorf("ReadHeader(a later version) = %v, want both versions", err)
 	}
 	for what, b := range cases {
@@ -331,11 +332,12 @@ func TestScanPrefixOfOneAuthority(t *testing.T) {
 	defer v.Close()
 	for authority, want := range map[string]string{"harbour": "[1 4 7 10 13 16 19 22 25 28]", "nobody": "[]"} {
 		var got []uint64
-		if err := v.ScanPrefix(AuthorityPrefix("310000", 1, subject, authority), func(key, _ []byte) error {
+		err := v.ScanPrefix(AuthorityPrefix("310000", 1, subject, authority), func(key, _ []byte) error {
 			position, _, err := EventPosition(key)
 			got = append(got, position)
 			return err
-		}); err != nil || fmt.Sprint(got) != want {
+		})
+		if err != nil || fmt.Sprint(got) != want {
 			t.Errorf("the events of %s are at %v, %v, want %s", authority, got, err, want)
 		}
 	}

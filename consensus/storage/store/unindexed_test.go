@@ -39,10 +39,11 @@ func TestABatchReadsItsUnindexedKeys(t *testing.T) {
 		b.SetUnindexed(EventKey("310000", 1, trust.Subject{1}, "A", uint64(i), 0))
 		b.Delete(MetaKey("another table"))
 		seen := 0
-		if err := scan(lower, upper, func(_, _ []byte) error {
+		err := scan(lower, upper, func(_, _ []byte) error {
 			seen++
 			return nil
-		}); err != nil || seen != i+1 {
+		})
+		if err != nil || seen != i+1 {
 			t.Errorf("scan %d sees %d events, %v, want %d", i, seen, err, i+1)
 		}
 	}

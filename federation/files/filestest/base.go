@@ -58,7 +58,8 @@ func (b *Base) addDocument(raw []byte) trust.Digest {
 
 func (b *Base) addSubtree(p Province, n statuslog.Node) trust.Digest {
 	var file delta.Subtree
-	if run := delta.Leaves(p.Leaves[n.Start() : n.Start()+1<<n.Level]); n.Level == 0 || (n.Level <= runLevel && run.Bytes() <= runBytes) {
+	run := delta.Leaves(p.Leaves[n.Start() : n.Start()+1<<n.Level])
+	if n.Level == 0 || (n.Level <= runLevel && run.Bytes() <= runBytes) {
 		file.Leaves = run
 	} else {
 		for half := range uint64(2) {

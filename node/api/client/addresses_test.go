@@ -84,7 +84,8 @@ func TestDiscovery(t *testing.T) {
 	}
 	c.Close()
 	seed.kill()
-	if _, err := c.VerifyAs(t.Context(), "token", verdict.Request{}); err != nil || node.called() != 1 || mirror.tokens != 0 {
+	_, err := c.VerifyAs(t.Context(), "token", verdict.Request{})
+	if err != nil || node.called() != 1 || mirror.tokens != 0 {
 		t.Errorf("VerifyAs() without the seed = %v, want the verdict of the discovered node", err)
 	}
 	c.book.mu.Lock()

@@ -152,7 +152,8 @@ func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
 		if q.replaces(l.quality) {
 			l.response, l.quality, l.final = rest, q, b.client.book.single() || q.final()
 		}
-		if err := b.client.book.weigh(a, q); outcome == nil || q.grade == lacking {
+		err = b.client.book.weigh(a, q)
+		if outcome == nil || q.grade == lacking {
 			outcome = err
 		}
 		if err := b.flush(false); err != nil {

@@ -72,7 +72,8 @@ func TestBatchAborted(t *testing.T) {
 		"by another page": "<html>\n",
 	} {
 		got, err := verifyBatch(t, func(w http.ResponseWriter, _ int) { fmt.Fprint(w, answers(2)+end) }, strings.NewReader("a\nb\nc\n"))
-		if _, explained := errors.AsType[*ProblemError](err); got != answers(2) || err == nil || explained != (name == "by the node") {
+		_, explained := errors.AsType[*ProblemError](err)
+		if got != answers(2) || err == nil || explained != (name == "by the node") {
 			t.Errorf("%s: VerifyBatch() = %q, %v, want two responses and an error", name, got, err)
 		}
 	}

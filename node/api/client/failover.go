@@ -195,7 +195,8 @@ func (f *failover) watched(ctx context.Context, a *address, try attempt) (unsent
 	if !timer.Stop() {
 		<-watching
 	}
-	if cause := context.Cause(ctx); err != nil && (errors.Is(cause, errSilent) || errors.Is(cause, errSlow)) && !errors.Is(err, errLacking) {
+	cause := context.Cause(ctx)
+	if err != nil && (errors.Is(cause, errSilent) || errors.Is(cause, errSlow)) && !errors.Is(err, errLacking) {
 		err = fmt.Errorf("calling %s: %w", a.base, cause)
 	}
 	return isUnsent(), err

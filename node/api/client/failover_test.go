@@ -92,7 +92,8 @@ func TestFinalAnswers(t *testing.T) {
 		"rate limit": refuses(429, "too-many-requests"),
 	} {
 		other := newNode(t)
-		if v, _ := near(t, Config{}, newNode(t).does(h), other).Verify(t.Context(), verdict.Request{}); v.Result == verdict.Valid || other.called() > 0 {
+		v, _ := near(t, Config{}, newNode(t).does(h), other).Verify(t.Context(), verdict.Request{})
+		if v.Result == verdict.Valid || other.called() > 0 {
 			t.Errorf("%s: the client asked on for a better answer", name)
 		}
 	}
@@ -104,7 +105,8 @@ func TestStaleEverywhere(t *testing.T) {
 		s.does(judges(verdict.Indeterminate, verdict.StaleHead))
 	}
 	verifies(t, near(t, Config{}, sites...), verdict.Indeterminate)
-	if mirror, nodes := sites[1].called(), sites[2].called()+sites[3].called()+sites[4].called(); mirror != 0 || nodes != 2 {
+	mirror, nodes := sites[1].called(), sites[2].called()+sites[3].called()+sites[4].called()
+	if mirror != 0 || nodes != 2 {
 		t.Errorf("the client went on to %d mirrors and %d nodes, want two nodes", mirror, nodes)
 	}
 	sites[1].kill()
@@ -305,7 +307,8 @@ func TestBatchFailsOver(t *testing.T) {
 	}
 	stream := trusttest.Must(near(t, Config{}, batchSite(true), good).VerifyBatch(t.Context(), verdict.Request{}, strings.NewReader(strings.Join(texts, "\n")+"\n")))
 	defer stream.Close()
-	if got, err := io.ReadAll(stream); err != nil || string(got) != want || !slices.Equal(good.calls, []string{"old\nlate\nfatal\nc\n"}) {
+	got, err := io.ReadAll(stream)
+	if err != nil || string(got) != want || !slices.Equal(good.calls, []string{"old\nlate\nfatal\nc\n"}) {
 		t.Errorf("VerifyBatch() = %s, %v after sending on %q, want six valid lines and only the open ones sent on", got, err, good.calls)
 	}
 }

@@ -38,11 +38,13 @@ func TestProgramsOfThePage(t *testing.T) {
 	}
 	dir := t.TempDir()
 	for name, text := range files {
-		if lines := len(regexp.MustCompile(`(?m)^.+$`).FindAllString(text, -1)); strings.HasSuffix(name, ".go") && lines > 20 {
+		lines := len(regexp.MustCompile(`(?m)^.+$`).FindAllString(text, -1))
+		if strings.HasSuffix(name, ".go") && lines > 20 {
 			t.Errorf("%s has %d lines that are not blank, want at most 20", name, lines)
 		}
 		path := filepath.Join(dir, name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600)); err != nil {
+		err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o600))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -69,9 +71,10 @@ func TestProgramsOfThePage(t *testing.T) {
 	}))
 	defer f.Close()
 	address := f.Nodes()[0].URL()
-	if err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the folder has a head", func() (bool, error) {
+	err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the folder has a head", func() (bool, error) {
 		return f.FillFolder(ctx, address, f.Chain[0].Digest, folder) == nil, nil
-	})); err != nil {
+	}))
+	if err != nil {
 		t.Fatal(err)
 	}
 	licence, _ := f.Provinces["310000"].Authorities[0].Issue()

@@ -58,7 +58,8 @@ func callFor[T any](ctx context.Context, c *Client, r request, qualityOf func(*T
 		if q.replaces(kept) {
 			out, kept = got, q
 		}
-		if err := c.book.weigh(a, q); r.again == harmless {
+		err = c.book.weigh(a, q)
+		if r.again == harmless {
 			return err
 		}
 		return nil

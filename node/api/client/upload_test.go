@@ -42,7 +42,8 @@ func TestMovingUploadIsNotAbandoned(t *testing.T) {
 				client := openWith(t, memnet.Slow(network.DialContext, c.kbits), first.URL+","+second.URL)
 				settle(t, client)
 				first.with(func() { first.delay = 3 * time.Second })
-				if v, err := client.Verify(t.Context(), fileOf(api.MaxFile)); err != nil || v.Result != verdict.Valid || second.called() > 0 {
+				v, err := client.Verify(t.Context(), fileOf(api.MaxFile))
+				if err != nil || v.Result != verdict.Valid || second.called() > 0 {
 					t.Errorf("Verify() = %s, %v with %d calls of the second node, want valid from the first", v.Result, err, second.called())
 				}
 				time.Sleep(time.Minute) // the last probe ends
@@ -89,11 +90,13 @@ func TestStalledUpload(t *testing.T) {
 			"the node's 408": newNode(t).does(refuses(408, api.UploadStalled)).URL,
 			"a proxy's 408":  newNode(t).does(says(408, "<html>")).URL,
 		} {
-			if v, err := openWith(t, dial, address).Verify(t.Context(), fileOf(1<<20)); !errors.Is(err, api.ErrStalled) || v.Result != "" {
+			v, err := openWith(t, dial, address).Verify(t.Context(), fileOf(1<<20))
+			if !errors.Is(err, api.ErrStalled) || v.Result != "" {
 				t.Errorf("%s: Verify() = %q, %v, want %v", name, v.Result, err, api.ErrStalled)
 			}
 		}
-		if _, err := openWith(t, dial, newNode(t).does(hangs).URL).Verify(t.Context(), fileOf(1<<20)); !errors.Is(err, context.DeadlineExceeded) {
+		_, err := openWith(t, dial, newNode(t).does(hangs).URL).Verify(t.Context(), fileOf(1<<20))
+		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Verify() without a response = %v, want %v", err, context.DeadlineExceeded)
 		}
 		c := openWith(t, dial, dead.URL+","+good.URL)

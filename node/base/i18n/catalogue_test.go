@@ -33,7 +33,8 @@ func TestChineseHasNoEnglish(t *testing.T) {
 			t.Errorf("%s: translate %q, or put a field or a value in “”: %s", e.Place, english, e.ZH)
 		}
 	}
-	if got := englishIn("用 --dir 和 SM2 核对 id，应为“ofd”（Raft crash）"); !slices.Equal(got, []string{"id", "crash"}) {
+	got := englishIn("用 --dir 和 SM2 核对 id，应为“ofd”（Raft crash）")
+	if !slices.Equal(got, []string{"id", "crash"}) {
 		t.Errorf("englishIn() = %q, want id and crash", got)
 	}
 }

@@ -183,7 +183,8 @@ func (s *search) read(text string) reading {
 	}
 	s.steps -= 1 + (len(text)+len(s.candidates))/16
 	for _, p := range s.candidates {
-		if rest, ok := strings.CutPrefix(text, p.en.literals[0]); ok && strings.HasSuffix(rest, p.en.literals[len(p.en.verbs)]) {
+		rest, ok := strings.CutPrefix(text, p.en.literals[0])
+		if ok && strings.HasSuffix(rest, p.en.literals[len(p.en.verbs)]) {
 			s.match(p, rest, nil, &best)
 		}
 	}

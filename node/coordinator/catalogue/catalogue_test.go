@@ -46,7 +46,8 @@ func TestRoute(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if after, newTag := get(""); newTag == tag || !slices.ContainsFunc(after.Uncatalogued, func(c api.CredentialType) bool { return c.Code == added }) {
+	after, newTag := get("")
+	if newTag == tag || !slices.ContainsFunc(after.Uncatalogued, func(c api.CredentialType) bool { return c.Code == added }) {
 		t.Errorf("after a new trust list = %+v with the tag %s, want the new type and a new tag", after, newTag)
 	}
 }
@@ -85,7 +86,8 @@ func TestSurvey(t *testing.T) {
 	for _, c := range slices.Concat(got.Types, got.Uncatalogued) {
 		types = append(types, fmt.Sprint(c.Code, c.IssuedIn, c.OpenedIn))
 	}
-	if want := []string{"birth[] []", "card[310000 330000] [310000]", "divorce[330000] []", "marriage[310000] []", "local[310000] []"}; !slices.Equal(types, want) {
+	want := []string{"birth[] []", "card[310000 330000] [310000]", "divorce[330000] []", "marriage[310000] []", "local[310000] []"}
+	if !slices.Equal(types, want) {
 		t.Errorf("types = %q, want %q", types, want)
 	}
 	for i, want := range map[int]string{0: "[birth] []", 2: "[] []", 7: "[divorce marriage] [310000 330000]"} {

@@ -57,7 +57,8 @@ func changesOfThePast(old, next *list.List, appeared trust.Time) (found []findin
 
 // changeOfTheft finds a change of the time from which an anchor's key counts as stolen. That time is always in the past.
 func changeOfTheft(old, next *list.Anchor) []finding {
-	switch was, is := old.CompromisedSince, next.CompromisedSince; {
+	was, is := old.CompromisedSince, next.CompromisedSince
+	switch {
 	case was == is:
 		return nil
 	case was.IsZero() || (!is.IsZero() && is < was):

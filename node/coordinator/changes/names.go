@@ -145,7 +145,8 @@ func placeAtStart(name string, short bool) trust.Province {
 			return p
 		}
 		// 海南藏族自治州 and 河南蒙古族自治县 are in 青海, and 河北区 is in 天津.
-		if p := shortProvinces()[start]; p != "" && short && office.MatchString(rest) && !startsWithAny(rest, "藏蒙州县区镇乡路街") {
+		p := shortProvinces()[start]
+		if p != "" && short && office.MatchString(rest) && !startsWithAny(rest, "藏蒙州县区镇乡路街") {
 			return p
 		}
 	}
@@ -158,7 +159,8 @@ var office = regexp.MustCompile(`(厅|局|政府|委员会|委)$`)
 var places = sync.OnceValue(func() map[string]trust.Province {
 	all := map[string]trust.Province{}
 	for _, p := range identifier.Provinces() {
-		if zh, _, _ := identifier.ProvinceName(p); p != identifier.CentralBodies {
+		zh, _, _ := identifier.ProvinceName(p)
+		if p != identifier.CentralBodies {
 			all[zh] = p
 		}
 		for city := range strings.FieldsSeq(cities[p]) {
@@ -171,7 +173,8 @@ var places = sync.OnceValue(func() map[string]trust.Province {
 var shortProvinces = sync.OnceValue(func() map[string]trust.Province {
 	all, suffix := map[string]trust.Province{}, regexp.MustCompile(`(省|市|(壮族|回族|维吾尔)?自治区|特别行政区)$`)
 	for _, p := range identifier.Provinces() {
-		if zh, _, _ := identifier.ProvinceName(p); p != identifier.CentralBodies {
+		zh, _, _ := identifier.ProvinceName(p)
+		if p != identifier.CentralBodies {
 			all[suffix.ReplaceAllString(zh, "")] = p
 		}
 	}

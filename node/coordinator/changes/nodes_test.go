@@ -69,10 +69,11 @@ func name(p *trusttest.Province, id, name string) *list.Anchor {
 func (c *country) await(n *nodetest.Node, code trust.Province, done func(api.CountryChanges) bool) (got api.CountryChanges) {
 	c.t.Helper()
 	var last error
-	if err := nodetest.Until(c.ctx, "the changes", func() (bool, error) {
+	err := nodetest.Until(c.ctx, "the changes", func() (bool, error) {
 		got, last = n.Client.CountryChanges(c.ctx, code)
 		return last == nil && done(got), nil
-	}); err != nil {
+	})
+	if err != nil {
 		c.t.Fatalf("%v; %s answers %+v, %v", err, n.Name, got, last)
 	}
 	return got
@@ -142,11 +143,13 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 		if kindsOf(got) != "foreign-name backdated closed-key revocations" || got.History[0].Warnings != 3 {
 			t.Fatalf("warnings = %+v, want one of each kind", got.Warnings)
 		}
-		if w := got.Warnings[0]; !strings.Contains(w.Text.ZH, "名称“公安部”") || w.List != 3 || !w.Recent || w.Before == nil || w.Before.Leaves != 2 {
+		w := got.Warnings[0]
+		if !strings.Contains(w.Text.ZH, "名称“公安部”") || w.List != 3 || !w.Recent || w.Before == nil || w.Before.Leaves != 2 {
 			t.Errorf("the first warning = %+v, with the rollback point %+v", w, w.Before)
 		}
 		metrics, err := c.other.Client.Raw(c.ctx, "/metrics")
-		if want := `hutong_change_warnings{kind="foreign-name",province="310000"} 1`; err != nil || !strings.Contains(string(metrics), want) {
+		want := `hutong_change_warnings{kind="foreign-name",province="310000"} 1`
+		if err != nil || !strings.Contains(string(metrics), want) {
 			t.Errorf("the metrics lack %s: %v", want, err)
 		}
 		c.check(nodetest.Until(c.ctx, "the warning is due", func() (bool, error) {

@@ -181,7 +181,8 @@ func TestFloodHidesNoWarning(t *testing.T) {
 	if len(r.Warnings) != 1+maxOfKind || r.Warnings[0].List != 1 || r.Warnings[1].List != 2 || last.List != 1001 || last.More != 1000-maxOfKind {
 		t.Errorf("warnings = %+v, want the first ones and the last, which counts the others", r.Warnings)
 	}
-	if size := len(trusttest.Must(json.Marshal(r.History))); size > maxHistoryBytes || int(r.Dropped)+len(r.History) != 1000 {
+	size := len(trusttest.Must(json.Marshal(r.History)))
+	if size > maxHistoryBytes || int(r.Dropped)+len(r.History) != 1000 {
 		t.Errorf("%d entries in %d bytes, and %d dropped", len(r.History), size, r.Dropped)
 	}
 	r.warn(api.ChangeWarning{Kind: api.WarnForeignName, Time: recent})

@@ -107,7 +107,8 @@ func (c *boundedConn) cheap(b []byte, depth int) bool {
 			return false
 		}
 		b = b[len(b)-r.Len():]
-		if constructed := tag&0x20 != 0; (constructed && !c.cheap(b[:length], depth+1)) || (!constructed && !ldapPrimitive(tag)) {
+		constructed := tag&0x20 != 0
+		if (constructed && !c.cheap(b[:length], depth+1)) || (!constructed && !ldapPrimitive(tag)) {
 			return false
 		}
 		b = b[length:]

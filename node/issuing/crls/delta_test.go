@@ -67,7 +67,8 @@ func TestDeltaCRLs(t *testing.T) {
 	want := func(id string, health api.CRLHealth, remedy string, result verdict.Result, code verdict.Finding) {
 		t.Helper()
 		p := all[id]
-		if _, got, gap := p.Gap(); p.Health != health || gap != (remedy != "") || (gap && !strings.Contains(got.String(), remedy)) {
+		_, got, gap := p.Gap()
+		if p.Health != health || gap != (remedy != "") || (gap && !strings.Contains(got.String(), remedy)) {
 			t.Errorf("the CRL of %s = %+v with the remedy %q, want %s and %q", id, p, got, health, remedy)
 		}
 		w.wantVerdict(id, result, code)

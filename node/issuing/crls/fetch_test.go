@@ -110,7 +110,8 @@ func TestHostileServers(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		err := fetchFrom(t, restrictedDialer{Allow: loopback}, time.Minute, c.address)
 		runtime.ReadMemStats(&after)
-		if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "SECRET") || mib > c.mib {
+		mib := (after.TotalAlloc - before.TotalAlloc) >> 20
+		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "SECRET") || mib > c.mib {
 			t.Errorf("%s: fetch() = %v with %d MiB, want %q with at most %d", c.name, err, mib, c.want, c.mib)
 		}
 	}
@@ -119,7 +120,8 @@ func TestHostileServers(t *testing.T) {
 func TestServerHangs(t *testing.T) {
 	for _, scheme := range []string{"ldap", "http"} {
 		address := scheme + strings.TrimPrefix(serve(t, once(nil)), "ldap")
-		if err := fetchFrom(t, restrictedDialer{Allow: loopback}, 50*time.Millisecond, address); err == nil || !strings.Contains(err.Error(), "within 50ms") {
+		err := fetchFrom(t, restrictedDialer{Allow: loopback}, 50*time.Millisecond, address)
+		if err == nil || !strings.Contains(err.Error(), "within 50ms") {
 			t.Errorf("fetch(%s) = %v, want a timeout", address, err)
 		}
 	}

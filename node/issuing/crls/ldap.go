@@ -80,7 +80,8 @@ func read(conn *ldap.Conn, dn string, scope int, filter string) ([]found, error)
 	for _, entry := range result.Entries {
 		for _, attribute := range entry.Attributes {
 			name, _, _ := strings.Cut(strings.ToLower(attribute.Name), ";")
-			if ofCAs := name == "authorityrevocationlist"; ofCAs || name == "certificaterevocationlist" || name == "deltarevocationlist" {
+			ofCAs := name == "authorityrevocationlist"
+			if ofCAs || name == "certificaterevocationlist" || name == "deltarevocationlist" {
 				for _, value := range attribute.ByteValues {
 					h.add(found{entry: entry.DN, ofCAs: ofCAs}, value)
 				}

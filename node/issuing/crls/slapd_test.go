@@ -111,10 +111,11 @@ func (w *world) visitor() *nodetest.Node { return w.f.Nodes()[len(w.f.Nodes())-1
 func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Finding) {
 	w.Helper()
 	var last *verdict.Verdict
-	if err := nodetest.Until(w.ctx, "the verdict", func() (_ bool, err error) {
+	err := nodetest.Until(w.ctx, "the verdict", func() (_ bool, err error) {
 		last, err = w.visitor().Client.Verify(w.ctx, verdict.Request{Credential: w.licences[id]})
 		return err == nil && last.Result == result && ((code == "" && !last.Has(verdict.CRLStale) && !last.Has(verdict.CRLNotChecked)) || last.Has(code)), nil
-	}); err != nil {
+	})
+	if err != nil {
 		w.Fatalf("the verdict on %s = %+v, want %s %s", id, last, result, code)
 	}
 }
@@ -140,7 +141,8 @@ func (w *world) settled(n *nodetest.Node, partitions int) map[string]api.CRLPart
 func (w *world) wantHealth(all map[string]api.CRLPartition, id string, health api.CRLHealth, fault string) {
 	w.Helper()
 	p := all[id]
-	if a := p.Addresses[0]; p.Health != health || !strings.Contains(a.Error, fault) || (a.Error == "") != (fault == "") || (fault == "" && a.LastSuccess == 0) {
+	a := p.Addresses[0]
+	if p.Health != health || !strings.Contains(a.Error, fault) || (a.Error == "") != (fault == "") || (fault == "" && a.LastSuccess == 0) {
 		w.Errorf("the CRL of %s = %+v, want %s and the error %q", id, p, health, fault)
 	}
 }
@@ -191,7 +193,8 @@ func TestSlapd(t *testing.T) {
 		w.wantVerdict(id, verdict.Valid, "")
 	}
 	w.wantHealth(all, "alternatives", api.CRLFresh, "no such entry")
-	if both := all["http-in-ldap-syntax"].Addresses; len(both) != 2 || both[0].Error+both[1].Error != "" || downloads.Load() != 1 {
+	both := all["http-in-ldap-syntax"].Addresses
+	if len(both) != 2 || both[0].Error+both[1].Error != "" || downloads.Load() != 1 {
 		t.Errorf("addresses = %+v after %d downloads, want two that work and one download", both, downloads.Load())
 	}
 	if got := all["referral"]; got.ThisUpdate != 0 || !strings.Contains(got.Addresses[0].Error, "refers") {
@@ -255,7 +258,8 @@ func (w *world) wantPack(id string, later time.Duration, code verdict.Finding) {
 	response := trusttest.Must(http.Post("http://"+w.visitor().API()+"/v1/offline-pack", "application/json", strings.NewReader(request)))
 	p, now := packtest.Of(response.Body), trust.TimeOf(time.Now())
 	for after, want := range map[time.Duration]bool{0: false, later: true} {
-		if v := trusttest.Must(p.Judge(verdict.Request{Credential: w.licences[id], AcceptStale: true}, pack.Clock{Now: now.Add(after), Received: now})); v.Has(code) != want {
+		v := trusttest.Must(p.Judge(verdict.Request{Credential: w.licences[id], AcceptStale: true}, pack.Clock{Now: now.Add(after), Received: now}))
+		if v.Has(code) != want {
 			w.Errorf("offline after %s: %+v, want %s: %v", after, v, code, want)
 		}
 	}

@@ -184,7 +184,8 @@ func (c *city) likeTheCheckPage(t *testing.T) {
 		r.Header.Set(header, value)
 		resp := trusttest.Must(browser.Do(r))
 		defer resp.Body.Close()
-		if text := trusttest.Must(io.ReadAll(resp.Body)); resp.StatusCode != http.StatusOK || json.Unmarshal(text, out) != nil {
+		text := trusttest.Must(io.ReadAll(resp.Body))
+		if resp.StatusCode != http.StatusOK || json.Unmarshal(text, out) != nil {
 			t.Fatalf("%s %s = %d %s", method, path, resp.StatusCode, text)
 		}
 	}
@@ -210,7 +211,8 @@ func (c *city) lag(t *testing.T) {
 			m[1].Health == api.MirrorNeverReported, err
 	}))
 	findings := doctor.Examine(c.ctx, doctor.Options{Node: c.node.URL(), Client: connect.Config{Dial: c.Network.DialContext}, Now: c.Now()}).Findings
-	if findings = slices.DeleteFunc(findings, func(f doctor.Finding) bool { return f.Check != "mirror" }); len(findings) != 1 || !strings.Contains(findings[0].Symptom, "xuhui") {
+	findings = slices.DeleteFunc(findings, func(f doctor.Finding) bool { return f.Check != "mirror" })
+	if len(findings) != 1 || !strings.Contains(findings[0].Symptom, "xuhui") {
 		t.Errorf("the doctor finds %+v, want only the mirror that has never reported", findings)
 	}
 }

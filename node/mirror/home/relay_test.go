@@ -135,7 +135,8 @@ func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {
 	const cookie = "hutong-session-320000=; Path=/; Max-Age=0; HttpOnly; %sSameSite=Strict"
 	h := front(t, startNode(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Set-Cookie", fmt.Sprintf(cookie, "")) }))
 	for mirror, added := range map[string]string{"https://mirror": "Secure; ", "http://localhost": ""} {
-		if got := send(h, "POST", mirror+"/v1/session/end").Header().Get("Set-Cookie"); got != fmt.Sprintf(cookie, added) {
+		got := send(h, "POST", mirror+"/v1/session/end").Header().Get("Set-Cookie")
+		if got != fmt.Sprintf(cookie, added) {
 			t.Errorf("%s sets the cookie %q, want %q", mirror, got, fmt.Sprintf(cookie, added))
 		}
 	}
@@ -166,7 +167,8 @@ func TestFailoverRepeatsNoQuery(t *testing.T) {
 
 	h := front(t, mute, well)
 	want(t, "no answer", ask(h), 504, api.HomeUnanswered)
-	if m, w := mute.calls.Load(), well.calls.Load(); m != 1 || w != 1 {
+	m, w := mute.calls.Load(), well.calls.Load()
+	if m != 1 || w != 1 {
 		t.Errorf("the nodes got %d and %d requests, want 1 and only the earlier one", m, w)
 	}
 	want(t, "the next query", ask(h), 200, "{}")

@@ -70,7 +70,8 @@ func (t *Tracker) Awaited(v *registry.View) (names []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range admitted {
-		if r := t.last[p.Name]; r.Recovery != v.Recovering.Since || r.NationalList > has.NationalList || has.Lacks(r.Own) || r.Own.Leaves > has.Leaves {
+		r := t.last[p.Name]
+		if r.Recovery != v.Recovering.Since || r.NationalList > has.NationalList || has.Lacks(r.Own) || r.Own.Leaves > has.Leaves {
 			names = append(names, p.Name)
 		}
 	}

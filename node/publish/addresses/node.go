@@ -56,7 +56,8 @@ func ownURL(cfg *config.Config, listening string) string {
 	}
 	host, port, _ := net.SplitHostPort(listening) // a listener's address
 	if !net.ParseIP(host).IsLoopback() {
-		if member, _, _ := net.SplitHostPort(cfg.Self().Address); net.ParseIP(host).IsUnspecified() || !net.ParseIP(member).IsLoopback() {
+		member, _, _ := net.SplitHostPort(cfg.Self().Address)
+		if net.ParseIP(host).IsUnspecified() || !net.ParseIP(member).IsLoopback() {
 			host = member
 		}
 	}

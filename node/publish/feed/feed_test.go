@@ -120,7 +120,8 @@ func TestVoidEndIsInTheRow(t *testing.T) {
 	end := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Effective: 500, Expires: 600}
 	m.truncated, m.Truncated = []statuslog.Entry{{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 900, Void: true, Event: end}}, 1
 	m.add(statuslog.StatusValid, 1)
-	if c := m.page("", 10).Changes; len(c) != 2 || !c[0].Void || c[0].InDoubtAfter != 600 || c[1].InDoubtAfter != 600 || c[1].Status != statuslog.StatusValid {
+	c := m.page("", 10).Changes
+	if len(c) != 2 || !c[0].Void || c[0].InDoubtAfter != 600 || c[1].InDoubtAfter != 600 || c[1].Status != statuslog.StatusValid {
 		t.Errorf("Page() = %+v, want the void end, and a valid row that keeps it", c)
 	}
 }
@@ -129,7 +130,8 @@ func TestVoidLinkIsInTheRow(t *testing.T) {
 	m := newMemory(0)
 	link := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Effective: 500, Licence: &trust.Subject{2}}
 	m.truncated, m.Truncated = []statuslog.Entry{{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 900, Void: true, Event: link}}, 1
-	if c := m.page("", 10).Changes; len(c) != 1 || !c[0].Void || !c[0].LinkInDoubt || c[0].Status != 0 || c[0].InDoubtAfter != 0 {
+	c := m.page("", 10).Changes
+	if len(c) != 1 || !c[0].Void || !c[0].LinkInDoubt || c[0].Status != 0 || c[0].InDoubtAfter != 0 {
 		t.Errorf("Page() = %+v, want a row with a link in doubt, and without a status or an end", c)
 	}
 }

@@ -80,7 +80,8 @@ func (h *handler) page(c *route.Call) error {
 	if err != nil || wait > api.MaxFeedWait {
 		return trust.Refuse(trust.Malformed, "wait: want 0 to %.0f seconds", api.MaxFeedWait.Seconds())
 	}
-	if err := route.IfSupported(http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(wait + route.WriteTimeout))); err != nil {
+	err = route.IfSupported(http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(wait + route.WriteTimeout)))
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(c.R.Context(), wait)

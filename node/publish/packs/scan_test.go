@@ -59,7 +59,8 @@ func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 	m := New(Config{Clock: func() time.Time { return now }})
 	for want, at := range []time.Time{now.Add(time.Minute), end.Std().Add(-time.Hour)} {
 		now, m.budget = at, budget.New(budget.Second, nil)
-		if s := trusttest.Must(m.scanned(r, r.View.Provinces[sample.Code], trust.TimeOf(now))); s.whole.subjects != want {
+		s := trusttest.Must(m.scanned(r, r.View.Provinces[sample.Code], trust.TimeOf(now)))
+		if s.whole.subjects != want {
 			t.Errorf("%v before the end, the sets have %d subjects, want %d", end.Sub(trust.TimeOf(now)), s.whole.subjects, want)
 		}
 	}
@@ -101,7 +102,8 @@ func TestAProvinceThatDroppedASubjectKeyIsOmitted(t *testing.T) {
 		view.Provinces[sample.Code] = &own
 		m := New(Config{Source: p.Registry, Clock: time.Now, Dir: t.TempDir()})
 		m.partCollector = newPartCollector(nil)
-		if packed := trusttest.Must(m.province(state.ReadTxOf(registry.New(view), r.Store().(*store.View)), sample.Code, nil)); (packed == nil) != dropped {
+		packed := trusttest.Must(m.province(state.ReadTxOf(registry.New(view), r.Store().(*store.View)), sample.Code, nil))
+		if (packed == nil) != dropped {
 			t.Errorf("with KeyDropped %v, the pack has %+v", dropped, packed)
 		}
 	}

@@ -182,7 +182,8 @@ func (s *Service) keepProposing(ctx context.Context) error {
 // exchange asks all members what they have in force. With send, it first gives them the own copy.
 func (s *Service) exchange(ctx context.Context, send bool) {
 	var t transfer
-	if own := s.own.Current(); send {
+	own := s.own.Current()
+	if send {
 		t.Envelope, t.Removals = own.Document.Raw, own.Removals
 	}
 	ctx, cancel := context.WithTimeout(ctx, exchangeWait)

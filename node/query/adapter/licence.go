@@ -50,7 +50,8 @@ func (l *Licence) Check() error {
 	names := l.Names()
 	for i, text := range names {
 		n, err := identifier.ParseName(text)
-		if local := i > 0 || l.Identifier == ""; err != nil || n.Type != l.Type || n.Issuer != l.Authority || local != (n.LocalNumber() != "") {
+		local := i > 0 || l.Identifier == ""
+		if err != nil || n.Type != l.Type || n.Issuer != l.Authority || local != (n.LocalNumber() != "") {
 			return broken("identifier, localNumber", "well-formed numbers of this type and authority")
 		}
 	}
@@ -101,7 +102,8 @@ func (r *Resolution) Check() error {
 			return l.HeldBy(query.Holder{Number: h.Number, NumberType: h.NumberType}) != query.Same || l.HeldBy(h) == query.Different
 		})
 	}
-	if err := checkAll(r.Licences); err != nil || len(r.Licences) < 2 || slices.ContainsFunc(r.Licences[0].Holders, holdsAll) {
+	err := checkAll(r.Licences)
+	if err != nil || len(r.Licences) < 2 || slices.ContainsFunc(r.Licences[0].Holders, holdsAll) {
 		return err
 	}
 	return broken("holders", "one person who holds all licences of the code")

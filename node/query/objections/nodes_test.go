@@ -80,7 +80,8 @@ func TestAcrossProvinces(t *testing.T) {
 			check(f.Publish(ctx, draft))
 		}
 		setRule(1)
-		if _, err := follower(store.Authority.Token).Decide(ctx, filed, correction); err == nil || !strings.Contains(err.Error(), "approval-required") {
+		_, err = follower(store.Authority.Token).Decide(ctx, filed, correction)
+		if err == nil || !strings.Contains(err.Error(), "approval-required") {
 			t.Errorf("superseding without the second officer = %v", err)
 		}
 		setRule(0)

@@ -75,7 +75,8 @@ func checkDecision(d api.Decision) error {
 	if _, known := states[d.State]; !known {
 		return trust.BadField("state", "want accepted, refused, checking, corrected, upheld or unsettled")
 	}
-	if _, _, err := identifier.ParseLicence(d.Successor); (d.State == api.ObjectionCorrected && err != nil) || (d.State != api.ObjectionCorrected && (d.Successor != "" || d.Supersede)) {
+	_, _, err := identifier.ParseLicence(d.Successor)
+	if (d.State == api.ObjectionCorrected && err != nil) || (d.State != api.ObjectionCorrected && (d.Successor != "" || d.Supersede)) {
 		return trust.BadField("successor", "want an identifier of GB/T 36904 with the state corrected, and none otherwise")
 	}
 	if d.Note != "" || d.State == api.ObjectionRefused || d.State == api.ObjectionUpheld || d.State == api.ObjectionUnsettled {

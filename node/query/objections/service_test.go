@@ -139,7 +139,8 @@ func TestDelivery(t *testing.T) {
 		first := w.file()
 		w.stored, w.forged = query.Answered, nil
 		w.want(w.away.exchangeAll(t.Context()), "")
-		if then, n := w.away.all(hall)[0], len(w.home.all(w.police)); first.State != row.first || then.State != row.then || n != row.atHome {
+		then, n := w.away.all(hall)[0], len(w.home.all(w.police))
+		if first.State != row.first || then.State != row.then || n != row.atHome {
 			t.Errorf("%s: %s, then %s, %d at home; want %+v", name, first.State, then.State, n, row)
 		}
 	}
@@ -234,7 +235,8 @@ func FuzzBodies(f *testing.F) {
 	f.Add(trusttest.Must(strictjson.Marshal(filing{Claim: w.claim})))
 	f.Add([]byte(`{"steps":[{"state":"filed","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if p, ok := readProgress(body); ok && (len(p.Steps) > 4 || (calendar{}).due(p.Steps).IsZero() != p.Due.IsZero()) {
+		p, ok := readProgress(body)
+		if ok && (len(p.Steps) > 4 || (calendar{}).due(p.Steps).IsZero() != p.Due.IsZero()) {
 			t.Errorf("readProgress accepts %+v", p)
 		}
 		a := w.home.Ask(t.Context(), query.Query{From: shanghai, Authority: Holders, Body: body})

@@ -175,7 +175,8 @@ func (h *Home) saveEncrypted(ctx context.Context, key state.NoteKey, v any) erro
 // decryptNote returns nil for an absent note, and for one that was encrypted before a change of key.
 func decryptNote[T any](h *Home, key state.NoteKey, encrypted []byte) *T {
 	v := new(T)
-	if plain, err := h.cipher.Decrypt(encrypted, []byte{byte(key.Space)}); err != nil || strictjson.Unmarshal(plain, v) != nil {
+	plain, err := h.cipher.Decrypt(encrypted, []byte{byte(key.Space)})
+	if err != nil || strictjson.Unmarshal(plain, v) != nil {
 		return nil
 	}
 	return v

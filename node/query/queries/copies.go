@@ -46,7 +46,8 @@ func (c copyChecker) check(ctx context.Context, q *query.Query, file []byte) (er
 // byIdentifier replaces a local name with the identifier that the answer gives for it, because a copy carries only that.
 func byIdentifier(q query.Query, a *query.Answer) *query.Query {
 	if asked, _ := identifier.ParseName(q.Identifier); asked.LocalNumber() != "" && len(a.Found) == 1 {
-		if l, _, err := identifier.ParseLicence(a.Found[0].Identifier); err == nil && l.Type == asked.Type && l.Issuer == cmp.Or(asked.Issuer, l.Issuer) {
+		l, _, err := identifier.ParseLicence(a.Found[0].Identifier)
+		if err == nil && l.Type == asked.Type && l.Issuer == cmp.Or(asked.Issuer, l.Issuer) {
 			q.Identifier = l.Text()
 		}
 	}

@@ -47,7 +47,8 @@ func TestBothNodesCheckCopies(t *testing.T) {
 			want, format = "answered", "ofd"
 		}
 		for side, node := range map[string]Answerer{"home": f.home, "sender": NewSender(asking, nil, f.store)} {
-			if a := node.Ask(t.Context(), f.query(query.Copy)); summary(a) != want || a.Format != format || (a.File != nil) != (name == "good") {
+			a := node.Ask(t.Context(), f.query(query.Copy))
+			if summary(a) != want || a.Format != format || (a.File != nil) != (name == "good") {
 				t.Errorf("%s, %s: %s with %d bytes of %q, want %s %q", name, side, summary(a), len(a.File), a.Format, want, format)
 			}
 		}

@@ -73,7 +73,8 @@ func (g *guesses) quotas(q *query.Query, window trust.Time) (all map[state.NoteK
 		}
 	}
 	personal = slices.Collect(maps.Keys(all))
-	if perRequester := cmp.Or(g.cfg.Settings().MissesPerRequester, defaultPerRequester); q.Operation != query.Search && q.Operation != namedSearch {
+	perRequester := cmp.Or(g.cfg.Settings().MissesPerRequester, defaultPerRequester)
+	if q.Operation != query.Search && q.Operation != namedSearch {
 		all[key("requester", requester)], all[key("province", "")] = perRequester, perRequester*requestersPerProvince
 		if q.Operation == query.Code {
 			failures = []state.NoteKey{key("requester's failures", requester), key("province's failures", "")}
@@ -98,7 +99,8 @@ func (g *guesses) limit(ctx context.Context, q *query.Query, attempt step) (a qu
 	case refused && r.outcome == query.NotProvided && !slices.Contains(notSetUp, r):
 		missed = personal // GB/T 36906 has no code for "different", so stores invent one; a broken store must not lock out the requester
 	}
-	if r, _ := errors.AsType[*refusal](err); slices.Contains([]*refusal{errCodeEnded, errCodeSpent, errStoreRefused, errStoreAnswer}, r) {
+	r, _ := errors.AsType[*refusal](err)
+	if slices.Contains([]*refusal{errCodeEnded, errCodeSpent, errStoreRefused, errStoreAnswer}, r) {
 		missed = slices.Concat(missed, failures)
 	}
 	if len(missed) > 0 {

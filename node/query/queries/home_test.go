@@ -226,7 +226,8 @@ func TestConsent(t *testing.T) {
 	send := func(r query.ConsentRequest, want string) (s query.ConsentState) {
 		t.Helper()
 		q.Body = trusttest.Must(strictjson.Marshal(r))
-		if err := strictjson.Unmarshal(f.want(q, "answered").Body, &s); err != nil || s.State != want || (len(s.Grants) > 0) != (want == query.ConsentGranted) {
+		err := strictjson.Unmarshal(f.want(q, "answered").Body, &s)
+		if err != nil || s.State != want || (len(s.Grants) > 0) != (want == query.ConsentGranted) {
 			t.Fatalf("consent = %+v, %v, want %s", s, err, want)
 		}
 		return s
@@ -319,7 +320,8 @@ func FuzzCodeAndConsent(z *testing.F) {
 		for _, op := range []query.Operation{query.Info, query.Consent} {
 			q := f.query(op)
 			q.HolderCode, q.Body = code, body
-			if a := f.home.Ask(t.Context(), q); a.Check() != nil || a.Fields != nil || bytes.Contains(a.Body, []byte("holderCode")) {
+			a := f.home.Ask(t.Context(), q)
+			if a.Check() != nil || a.Fields != nil || bytes.Contains(a.Body, []byte("holderCode")) {
 				t.Errorf("Ask(%s) = %+v, want no data", op, a)
 			}
 		}
@@ -390,7 +392,8 @@ func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 		f := newFixture(t)
 		c.change(f)
 		status, info := f.home.Ask(t.Context(), f.query(query.Status)), f.home.Ask(t.Context(), f.withCode(query.Info))
-		if sealed := f.home.Ask(t.Context(), f.withCode(query.Copy)); sealed.Outcome != c.info || sealed.Reason != info.Reason {
+		sealed := f.home.Ask(t.Context(), f.withCode(query.Copy))
+		if sealed.Outcome != c.info || sealed.Reason != info.Reason {
 			t.Errorf("%s: copy = %s, want %s", name, summary(sealed), summary(info))
 		}
 		if status.Outcome != c.status || status.Status == active || info.Outcome != c.info || len(info.Fields) > 0 {

@@ -45,7 +45,8 @@ func (s *codeQuery) released(c loggedCredential) query.Shown {
 	maps.DeleteFunc(l.Fields, func(name, _ string) bool {
 		return !whole && !slices.Contains(s.release.Fields, name) && (!paper || !slices.Contains(onPaper, name))
 	})
-	if number := cmp.Or(all[dialect.Number], c.record.LocalNumber); paper && number != "" && l.Fields[dialect.Number] == "" {
+	number := cmp.Or(all[dialect.Number], c.record.LocalNumber)
+	if paper && number != "" && l.Fields[dialect.Number] == "" {
 		l.Fields[dialect.Number] = maskedNumber(number)
 	}
 	if allowed := s.release.HolderCode; s.live && len(allowed) > 0 { // a printed code is no act of the holder

@@ -328,7 +328,8 @@ func TestReleasesOfACode(t *testing.T) {
 		d.restart()
 		return append(d.wantShown(code, q, "answered active:示**"), query.Shown{})[0]
 	}
-	if got := fmt.Sprint(release(printedCode, true).Fields); got != "map[certificateExpiringDate:2036-01-01 certificateNumber:********789]" {
+	got := fmt.Sprint(release(printedCode, true).Fields)
+	if got != "map[certificateExpiringDate:2036-01-01 certificateNumber:********789]" {
 		t.Errorf("a printed code releases %s, want the expiry and a masked number", got)
 	}
 	for _, id := range []string{"app", "paper"} {

@@ -13,7 +13,8 @@ import (
 func (in *inquiry) search(ctx context.Context) (a query.Answer, err error) {
 	holder := in.q.Holder
 	found, err := in.find(ctx, in.q.Type, query.Holder{Number: holder.Number, NumberType: holder.NumberType})
-	if r, ok := errors.AsType[*refusal](err); ok && holder.Name != "" && (r == errStoreRefused || r.outcome == query.Malformed) {
+	r, ok := errors.AsType[*refusal](err)
+	if ok && holder.Name != "" && (r == errStoreRefused || r.outcome == query.Malformed) {
 		in.concerns = nil
 		found, err = in.findByName(ctx)
 	}

@@ -128,7 +128,8 @@ func (s *Sender) Destination(id string) (trust.Province, error) {
 	if licence.Issuer == "" {
 		return "", err
 	}
-	if region, _ := identifier.Home(licence.Issuer); v.Provinces[region].Counts() && (len(licence.Issuer) != creditCodeLength || region == s.cfg.Own) {
+	region, _ := identifier.Home(licence.Issuer)
+	if v.Provinces[region].Counts() && (len(licence.Issuer) != creditCodeLength || region == s.cfg.Own) {
 		return region, nil
 	}
 	return "", err

@@ -227,7 +227,8 @@ func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte)
 	s := in.home.stores[i]
 	var r adapter.Resolution
 	err := in.call(ctx, s, func() (err error) {
-		if r, err = s.Adapter.Resolve(ctx, adapter.ResolveRequest{Use: adapter.UseOf(&in.q), Pattern: pattern, Code: code}); err != nil {
+		r, err = s.Adapter.Resolve(ctx, adapter.ResolveRequest{Use: adapter.UseOf(&in.q), Pattern: pattern, Code: code})
+		if err != nil {
 			return err
 		}
 		return cmp.Or(r.Check(), adapter.CheckLocalNumbers(r.Licences, s.Settings.LocalNumbers))

@@ -102,7 +102,8 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 		f.want(f.about(query.Status, identifier.LocalName(titleType, f.police.Code, localNumber)), "answered active")
 
 		in := inquiry{home: f.home, cfg: &f.home.cfg, q: f.query(query.Status)}
-		if _, err := in.resolveCode(t.Context(), "app", []byte("code")); err != nil || in.concerns[0].With(active) != status {
+		_, err := in.resolveCode(t.Context(), "app", []byte("code"))
+		if err != nil || in.concerns[0].With(active) != status {
 			t.Errorf("a code shows %+v, %v, want the status %s", in.concerns, err, status)
 		}
 	}

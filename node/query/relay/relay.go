@@ -166,7 +166,8 @@ func (c *Relay) lists(view *registry.View, from, to trust.Province) (requester, 
 		if err != nil {
 			return nil, nil, err
 		}
-		if age := view.Age(code, trust.TimeOf(c.cfg.Clock())); entry.Status != national.Admitted || age.Freshness > registry.Stale {
+		age := view.Age(code, trust.TimeOf(c.cfg.Clock()))
+		if entry.Status != national.Admitted || age.Freshness > registry.Stale {
 			return nil, nil, trust.Refuse(trust.NotReady, "%s is %s and its data is %s", code, entry.Status, age.Freshness)
 		}
 		both[i] = p.List.WithoutAnchors()

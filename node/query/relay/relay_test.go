@@ -107,7 +107,8 @@ func TestOutcomes(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, q = newWorld(), newQuery(gd)
 			c.change()
-			if a := w.relays[sh].Ask(t.Context(), q); a.Outcome != c.outcome || a.Reason != c.reason || a.ID != q.ID || w.asked != c.asked {
+			a := w.relays[sh].Ask(t.Context(), q)
+			if a.Outcome != c.outcome || a.Reason != c.reason || a.ID != q.ID || w.asked != c.asked {
 				t.Errorf("%s: %+v after %d calls at home, want %s %s after %d", name, a, w.asked, c.outcome, c.reason, c.asked)
 			}
 		})

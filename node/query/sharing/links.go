@@ -87,7 +87,8 @@ func (x *exchange) serveLink(w http.ResponseWriter) {
 	}
 	if err != nil {
 		status := http.StatusForbidden
-		if _, refused := errors.AsType[*refusal](err); !refused || a.Outcome == query.TryLater || a.Outcome == query.Limited {
+		_, refused := errors.AsType[*refusal](err)
+		if !refused || a.Outcome == query.TryLater || a.Outcome == query.Limited {
 			status = http.StatusServiceUnavailable
 		}
 		http.Error(w, codeOf(dialect.National, err).Words, status)

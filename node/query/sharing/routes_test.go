@@ -87,7 +87,8 @@ func TestChangedPDF(t *testing.T) {
 		if c.kind == "" {
 			r.Token = "T0"
 		}
-		if got := f.Send(r).Body.String(); !strings.Contains(got, c.want) || !strings.Contains(got, "changed-after-sealing") {
+		got := f.Send(r).Body.String()
+		if !strings.Contains(got, c.want) || !strings.Contains(got, "changed-after-sealing") {
 			t.Errorf("%s as %s = %s, want changed-after-sealing and %s", c.path, c.kind, got, c.want)
 		}
 	}
@@ -105,10 +106,12 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 	} {
 		for _, kind := range strings.Fields("text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream") {
 			var v verdict.Verdict
-			if answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: file}); answer.Code != http.StatusBadRequest {
+			answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: file})
+			if answer.Code != http.StatusBadRequest {
 				apitest.Read(t, answer, &v)
 			}
-			if want := strings.Contains(readAs, kind); (v.Result == verdict.Valid) != want || v.Has(verdict.PartJudged) != want {
+			want := strings.Contains(readAs, kind)
+			if (v.Result == verdict.Valid) != want || v.Has(verdict.PartJudged) != want {
 				t.Errorf("%.12q as %s = %s %v, want a valid part: %v", file, kind, v.Result, v.Reasons, want)
 			}
 		}

@@ -157,7 +157,8 @@ func FuzzRequest(f *testing.F) {
 			paths = append(paths, "$N/"+name)
 		}
 		for _, p := range paths {
-			if w := h.send("POST", p, body); w.Code != 200 || !json.Valid(w.Body.Bytes()) || strings.Count(w.Body.String(), "\n") != 1 {
+			w := h.send("POST", p, body)
+			if w.Code != 200 || !json.Valid(w.Body.Bytes()) || strings.Count(w.Body.String(), "\n") != 1 {
 				t.Errorf("%s: %d %s", p, w.Code, w.Body)
 			}
 		}

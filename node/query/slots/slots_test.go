@@ -53,7 +53,8 @@ func TestTheProvinceWithFewestGoesFirst(t *testing.T) {
 			synctest.Wait()
 		}
 		held[0]()
-		if got := [4]trust.Province{<-served, <-served, <-served, <-served}; got != [4]trust.Province{"modest"} || len(p.users["greedy"].waiting) != 0 {
+		got := [4]trust.Province{<-served, <-served, <-served, <-served}
+		if got != [4]trust.Province{"modest"} || len(p.users["greedy"].waiting) != 0 {
 			t.Errorf("one free slot went to %q, want only to the last to ask", got)
 		}
 	})

@@ -133,7 +133,8 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 		}
 	}
 	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} { // equal bytes prove nothing if they are masked or lost
-		if value := claimed[field]; a.Match == query.Same && value != "" && dialect.Compare(field, value, value) != query.Same {
+		value := claimed[field]
+		if a.Match == query.Same && value != "" && dialect.Compare(field, value, value) != query.Same {
 			a.Match, a.Status = query.CannotTell, ""
 		}
 	}

@@ -54,7 +54,8 @@ func (s *Store) found(r *dialect.Reader, data any, h query.Holder) (a query.Answ
 		if !mayInclude(f[dialect.HolderNumber], h.Number) || f[dialect.Identifier] == "" {
 			return unusable
 		}
-		if stored := f[dialect.HolderName]; stored == "" || names.Finds(h.Name, names.HeldBy(query.Holder{Name: h.Name}, []query.Holder{{Name: stored}})) {
+		stored := f[dialect.HolderName]
+		if stored == "" || names.Finds(h.Name, names.HeldBy(query.Holder{Name: h.Name}, []query.Holder{{Name: stored}})) {
 			a.Found = append(a.Found, query.Found{Identifier: f[dialect.Identifier], Name: f[dialect.Title]})
 		}
 	}

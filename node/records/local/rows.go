@@ -249,7 +249,8 @@ func (s *Store) Purge(ctx context.Context) error {
 	}
 	err := s.db.Compact(ctx, []byte{spaceQueues}, []byte{spaceQueues + 1}, false)
 	for p := range s.removed {
-		if err = cmp.Or(err, s.db.Compact(ctx, partitionKey(p), append(partitionKey(p), bytes.Repeat([]byte{0xff}, row.KeySize)...), false)); err == nil {
+		err = cmp.Or(err, s.db.Compact(ctx, partitionKey(p), append(partitionKey(p), bytes.Repeat([]byte{0xff}, row.KeySize)...), false))
+		if err == nil {
 			delete(s.removed, p)
 		}
 	}

@@ -140,7 +140,8 @@ func (s *Store) Prepare(ctx context.Context) error {
 func (s *Store) key(ctx context.Context, tx pgx.Tx) (key []byte, lacking []*sm4.Cipher, _ error) {
 	var version int
 	var encrypted [][]byte
-	if err := tx.QueryRow(ctx, `SELECT version, keys FROM hutong_records_schema`).Scan(&version, &encrypted); err != nil {
+	err := tx.QueryRow(ctx, `SELECT version, keys FROM hutong_records_schema`).Scan(&version, &encrypted)
+	if err != nil {
 		return nil, nil, err
 	}
 	if err := trust.CheckVersion("hutong_records_schema", version, schemaVersion); err != nil {

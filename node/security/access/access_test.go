@@ -51,7 +51,8 @@ func TestTokens(t *testing.T) {
 func TestFileFromWindows(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	token := must(AddToken(path, "first", "A"))
-	if err := os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(string(must(os.ReadFile(path))), "\n", "\r\n")), 0o600); err != nil {
+	err := os.WriteFile(path, []byte("\ufeff"+strings.ReplaceAll(string(must(os.ReadFile(path))), "\n", "\r\n")), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	must(AddToken(path, "second", "B"))

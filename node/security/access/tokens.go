@@ -76,7 +76,8 @@ func (p Principal) MaySeeUses() bool { return p.Authority != "" || p.Holders() }
 
 // complete reports whether the principal has the fields that its role requires.
 func (p Principal) complete() bool {
-	if _, err := trust.ParseDigest(p.Digest); err != nil || p.Name == "" || (p.Office != "") != (p.Role == RoleRequester) {
+	_, err := trust.ParseDigest(p.Digest)
+	if err != nil || p.Name == "" || (p.Office != "") != (p.Role == RoleRequester) {
 		return false
 	}
 	switch p.Role {

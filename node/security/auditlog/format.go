@@ -124,7 +124,8 @@ func segments(dir string) (numbers []uint64, err error) {
 		return nil, nil
 	}
 	for _, f := range files {
-		if n, _ := strconv.ParseUint(strings.TrimSuffix(f.Name(), ".log"), 10, 39); n > 0 && f.Name() == segmentName(n) {
+		n, _ := strconv.ParseUint(strings.TrimSuffix(f.Name(), ".log"), 10, 39)
+		if n > 0 && f.Name() == segmentName(n) {
 			numbers = append(numbers, n)
 		}
 	}

@@ -63,7 +63,8 @@ func TestLengthHidesRepeatedValues(t *testing.T) {
 		block, _ := new(packer).pack(1, []Entry{{About: []string{"holder:1:1"}}, {About: []string{other}}})
 		return len(block)
 	}
-	if same, different := length("holder:1:1"), length("holder:2:2"); same != different {
+	same, different := length("holder:1:1"), length("holder:2:2")
+	if same != different {
 		t.Errorf("%d bytes for one holder and %d for two, want the same", same, different)
 	}
 }
@@ -103,7 +104,8 @@ func TestALostBlockCostsTheRestOfItsRun(t *testing.T) {
 		got = append(got, r.Entry.Who)
 		return nil
 	})
-	if want := []string{"0", "256", "257"}; err != nil || r.Err() == nil || unreadable != runBlocks-2 || !slices.Equal(got, want) {
+	want := []string{"0", "256", "257"}
+	if err != nil || r.Err() == nil || unreadable != runBlocks-2 || !slices.Equal(got, want) {
 		t.Errorf("Export = %q, %d unreadable, %v, want %q, the others unreadable, and a finding", got, unreadable, err, want)
 	}
 }

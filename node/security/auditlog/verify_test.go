@@ -113,7 +113,8 @@ func TestCheckpointOfAnotherNode(t *testing.T) {
 			other.fetched = w.header.Time
 			c := s.check()
 			c.Log, c.Witnesses = name, append(c.Witnesses, other)
-			if r, want := must(Verify(c)), []Finding{{OtherCheckpoint, 2, number}}; !slices.Equal(r.Findings, want) || r.Expired > 0 {
+			r, want := must(Verify(c)), []Finding{{OtherCheckpoint, 2, number}}
+			if !slices.Equal(r.Findings, want) || r.Expired > 0 {
 				t.Errorf("Verify(log %q) = %+v, want %v", name, r, want)
 			}
 		}

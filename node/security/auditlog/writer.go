@@ -143,7 +143,8 @@ func (w *writer) prepare() (displaced bool, err error) {
 	if err := w.write(); err != nil {
 		return false, err
 	}
-	if displaced = w.displaced(); displaced || w.durable >= segmentBytes || w.cfg.Now() >= w.header.Time.Add(segmentAge) {
+	displaced = w.displaced()
+	if displaced || w.durable >= segmentBytes || w.cfg.Now() >= w.header.Time.Add(segmentAge) {
 		err = w.begin(header{Segment: w.header.Segment + 1})
 	}
 	return displaced, err

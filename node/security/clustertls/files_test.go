@@ -180,13 +180,15 @@ func TestEndedCertificate(t *testing.T) {
 	f := newFiles(t)
 	f.certify(id, time.Now().Add(-time.Minute))
 	opened := f.open()
-	if err := opened.CheckValidity(); err == nil || !strings.Contains(err.Error(), "hutong province key rotate certificates") {
+	err := opened.CheckValidity()
+	if err == nil || !strings.Contains(err.Error(), "hutong province key rotate certificates") {
 		t.Errorf("Ended() = %v, want an error with what to do", err)
 	}
 	if n := strings.Count(f.log.String(), "reject this node"); n != 1 {
 		t.Errorf("the log says %d times that the others refuse the node, want once: %s", n, f.log.String())
 	}
-	if all := opened.Deadlines(); len(all) != 2 || !all[0].Due(trust.TimeOf(time.Now())) || all[1].Due(trust.TimeOf(time.Now())) {
+	all := opened.Deadlines()
+	if len(all) != 2 || !all[0].Due(trust.TimeOf(time.Now())) || all[1].Due(trust.TimeOf(time.Now())) {
 		t.Errorf("Deadlines() = %+v, want the certificate due and the CA not", all)
 	}
 	f.certify(id, time.Now().Add(time.Hour))
@@ -223,7 +225,8 @@ func TestKeyFileWithoutPassphrase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := keyfile.SaveECDSA(filepath.Join(t.TempDir(), "key.pem"), keyclient.RoleSecret, key, keyfile.Protector{}); !errors.Is(err, keyfile.ErrNoPassphrase) {
+	err = keyfile.SaveECDSA(filepath.Join(t.TempDir(), "key.pem"), keyclient.RoleSecret, key, keyfile.Protector{})
+	if !errors.Is(err, keyfile.ErrNoPassphrase) {
 		t.Errorf("SaveECDSA(no passphrase) = %v, want ErrNoPassphrase", err)
 	}
 }

@@ -27,7 +27,8 @@ func TestLimits(t *testing.T) {
 			near, far := net.Pipe()
 			go func() {
 				defer far.Close()
-				if r, err := http.ReadRequest(bufio.NewReader(far)); err == nil && r.Header.Get("Accept-Encoding") == "" {
+				r, err := http.ReadRequest(bufio.NewReader(far))
+				if err == nil && r.Header.Get("Accept-Encoding") == "" {
 					_, _ = io.WriteString(far, "HTTP/1.1 "+test.response+"\r\nContent-Length: 0\r\n\r\n")
 				}
 			}()

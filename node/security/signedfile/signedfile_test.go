@@ -113,7 +113,8 @@ func FuzzParse(f *testing.F) {
 	f.Add(signed("a", 1, key))
 	f.Add([]byte(Pin{key.Public().ID(), 3, "a"}.String()))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if s, err := Parse("f", text); err == nil && (s.Subject != "a" || s.Serial != 1 || string(Body(text)) != "a: 1\n") {
+		s, err := Parse("f", text)
+		if err == nil && (s.Subject != "a" || s.Serial != 1 || string(Body(text)) != "a: 1\n") {
 			t.Error("Parse accepts a changed file")
 		}
 		if p, err := ParsePin(string(text)); err == nil && len(text) > 0 && p.Key.IsZero() {

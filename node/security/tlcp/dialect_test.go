@@ -39,7 +39,8 @@ func TestOneClientCertificate(t *testing.T) {
 	cc, sc := configs()
 	cc.OneClientCertificate, sc.OneClientCertificate = true, true
 	mustShake(t, gmtls.Client(a, gmtlsConfig("client")), Server(b, sc))
-	if _, err := (&handshake{Conn: Client(a, cc)}).verifyPeer([][]byte{serverID.Sign.Raw}); !errors.Is(err, errOneCertificate) {
+	_, err := (&handshake{Conn: Client(a, cc)}).verifyPeer([][]byte{serverID.Sign.Raw})
+	if !errors.Is(err, errOneCertificate) {
 		t.Errorf("verifyPeer(a server with one certificate) = %v, want %v", err, errOneCertificate)
 	}
 }
@@ -55,7 +56,8 @@ func TestSignMessages(t *testing.T) {
 	peer := &handshake{Conn: Server(script{input: bytes.NewReader(h.flight)}, cc)}
 	must(peer.read(typeCertificate))
 	must(peer.read(typeClientKeyExchange))
-	if messages := peer.transcript; !clientID.Sign.SM2Key().Verify(messages, must(peer.readVector(typeCertificateVerify))) {
+	messages := peer.transcript
+	if !clientID.Sign.SM2Key().Verify(messages, must(peer.readVector(typeCertificateVerify))) {
 		t.Error("CertificateVerify does not sign the messages")
 	}
 }

@@ -157,7 +157,8 @@ func echo(t *testing.T, client, server net.Conn) {
 		t.Errorf("echo = %d bytes, %v; want the %d that were sent", len(got), err, len(want))
 	}
 	client.Close()
-	if a, b := <-done, <-done; a != nil || b != nil {
+	a, b := <-done, <-done
+	if a != nil || b != nil {
 		t.Errorf("echo: %v, %v", a, b)
 	}
 }

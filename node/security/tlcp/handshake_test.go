@@ -33,7 +33,8 @@ func TestClientCertificates(t *testing.T) {
 					continue
 				}
 				mustShake(t, client, server)
-				if got := server.State(); got.Suite != suite || (got.Peer != nil) != (id != nil && policy != NoClientCert) {
+				got := server.State()
+				if got.Suite != suite || (got.Peer != nil) != (id != nil && policy != NoClientCert) {
 					t.Errorf("%v, policy %d, certificate %t: State() = %v", suite, policy, id != nil, got)
 				}
 				echo(t, client, server)
@@ -119,7 +120,8 @@ func TestConfigDecides(t *testing.T) {
 		a, b := sockets(t)
 		cc, sc := configs()
 		change(cc, sc)
-		if err, _ := shake(Client(a, cc), Server(b, sc)); (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
+		err, _ := shake(Client(a, cc), Server(b, sc))
+		if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("Handshake() = %v, want %q", err, want)
 		}
 	}
@@ -189,7 +191,8 @@ func TestBadMessages(t *testing.T) {
 func TestTLSIsRefused(t *testing.T) {
 	a, b := sockets(t)
 	_, sc := configs()
-	if c, s := shake(tls.Client(a, &tls.Config{ServerName: "server"}), Server(b, sc)); c == nil || !errors.Is(s, ErrNotTLCP) {
+	c, s := shake(tls.Client(a, &tls.Config{ServerName: "server"}), Server(b, sc))
+	if c == nil || !errors.Is(s, ErrNotTLCP) {
 		t.Errorf("handshake: client %v, server %v", c, s)
 	}
 }

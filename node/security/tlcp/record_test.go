@@ -130,7 +130,8 @@ func TestRecordCutInTwo(t *testing.T) {
 			for cut, size := 1, 2; cut < size; cut++ {
 				record := client.out.appendRecords(nil, recordData, []byte("hello"))
 				size = len(record)
-				if _, err := readerOf(server.in.protection, record[:cut]).record(recordData); err != io.ErrUnexpectedEOF {
+				_, err := readerOf(server.in.protection, record[:cut]).record(recordData)
+				if err != io.ErrUnexpectedEOF {
 					t.Fatalf("%v, the stream ends after %d bytes: %v", suite, cut, err)
 				}
 				go a.Write(record[:cut])
@@ -175,7 +176,8 @@ func TestBadRecordsEndTheConnection(t *testing.T) {
 			got, err := io.ReadAll(server)
 			_, again := io.ReadAll(server)
 			_, writing := server.Write(got)
-			if _, told := io.ReadAll(client); string(got) != "hello" || err != want || again != want || writing == nil || told != want.alert {
+			_, told := io.ReadAll(client)
+			if string(got) != "hello" || err != want || again != want || writing == nil || told != want.alert {
 				t.Errorf("%v, %s: read %q, %v, then %v; writing: %v; the client sees %v", suite, name, got, err, again, writing, told)
 			}
 		}
@@ -216,7 +218,8 @@ func FuzzRecord(f *testing.F) {
 				t.Errorf("%v accepts the forgery %q", suite, got)
 			}
 			encrypted := (&direction{protection: keys(suite)}).appendRecords(nil, recordData, input)
-			if got, err := readerOf(keys(suite), encrypted).record(recordData); !bytes.Equal(got, input[:min(len(input), maxPlaintext)]) {
+			got, err := readerOf(keys(suite), encrypted).record(recordData)
+			if !bytes.Equal(got, input[:min(len(input), maxPlaintext)]) {
 				t.Errorf("%v: round trip = %x, %v", suite, got, err)
 			}
 		}

@@ -39,7 +39,8 @@ func TestRevokedKeysInACAFile(t *testing.T) {
 		"without a CA":   {good[len(ca.PEM()):], false},
 	} {
 		mustWrite(t, ca.File, c.text)
-		if got, err := tlcpcert.ReadTrusted(ca.File); (err == nil) != c.ok || (c.ok && !slices.Equal(got.Revoked, keys)) {
+		got, err := tlcpcert.ReadTrusted(ca.File)
+		if (err == nil) != c.ok || (c.ok && !slices.Equal(got.Revoked, keys)) {
 			t.Errorf("ReadTrusted(%s) = %v, %v, want success %t and both keys", name, got.Revoked, err, c.ok)
 		}
 	}
@@ -63,7 +64,8 @@ func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 		}
 		mustWrite(t, ca.File, trusttest.Must(tlcpcert.Revoke(ca.PEM(), []trust.KeyID{thief.Sign.SigningKey(), own.Sign.SigningKey()})))
 		time.Sleep(time.Second) // fake time
-		if err := f.Authorities().Verify(thief, false, time.Now()); !errors.Is(err, tlcp.ErrRevoked) || f.Identity() != own {
+		err := f.Authorities().Verify(thief, false, time.Now())
+		if !errors.Is(err, tlcp.ErrRevoked) || f.Identity() != own {
 			t.Errorf("Verify(a revoked pair) = %v, want ErrRevoked and the old identity", err)
 		}
 		if _, err := tlcpcert.Open(cfg); !errors.Is(err, tlcp.ErrRevoked) {

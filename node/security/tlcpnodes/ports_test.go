@@ -89,7 +89,8 @@ func (r *transcript) await(t *testing.T, text string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := nodetest.Until(ctx, text, func() (bool, error) { return strings.Contains(r.String(), text), nil }); err != nil {
+	err := nodetest.Until(ctx, text, func() (bool, error) { return strings.Contains(r.String(), text), nil })
+	if err != nil {
 		t.Errorf("%v; got %s", err, r)
 	}
 }

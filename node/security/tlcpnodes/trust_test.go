@@ -75,7 +75,8 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	check("a pair under a dropped root", good, now, "no path")
 	list = w.NextNational(func(l *national.List) { l.Provinces[0].Status = national.Suspended })
 	check("a suspended province as the server", issue(outside.Authority, node), now, "")
-	if _, err := f.verify(issue(outside.Authority, node), false, now); err == nil || !strings.Contains(err.Error(), "does not admit") {
+	_, err := f.verify(issue(outside.Authority, node), false, now)
+	if err == nil || !strings.Contains(err.Error(), "does not admit") {
 		t.Errorf("verify(a suspended province as the client) = %v, want an error", err)
 	}
 	list = nil
@@ -106,7 +107,8 @@ func FuzzNodeName(f *testing.F) {
 	f.Fuzz(func(t *testing.T, name []byte) {
 		sign := *good.Sign
 		sign.RawSubject = name
-		if p, id, err := nodeOf(&tlcp.Peer{Sign: &sign, Encrypt: good.Encrypt}); err == nil && Subject(p, id).Name != attribute(name, commonName) {
+		p, id, err := nodeOf(&tlcp.Peer{Sign: &sign, Encrypt: good.Encrypt})
+		if err == nil && Subject(p, id).Name != attribute(name, commonName) {
 			t.Errorf("nodeOf(%x) = %s, %q, which has another name", name, p, id)
 		}
 	})
@@ -130,7 +132,8 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	// The CA chooses how a certificate spells its issuer, and a path accepts each of these spellings.
 	for _, name := range []string{"HUTONG-TLCP-330000", " hutong-tlcp-330000"} {
 		disguised := issue(trusttest.Must(tlcpcert.NewAuthority(name, private.Key, time.Now())), Subject("310000", "n1"))
-		if _, err := f.verify(disguised, true, time.Now()); err == nil || !strings.Contains(err.Error(), "cannot certify") {
+		_, err := f.verify(disguised, true, time.Now())
+		if err == nil || !strings.Contains(err.Error(), "cannot certify") {
 			t.Errorf("verify(a node of 310000 with the issuer %q) = %v, want a refusal of the private CA", name, err)
 		}
 	}

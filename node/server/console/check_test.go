@@ -67,7 +67,8 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 		counterPaste(p, row.code+"\r\n")
 		p.WaitText(row.selector, row.text)
 		v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: row.code}))
-		if got := strings.ReplaceAll(p.Text(".do"), "\n", ""); len(v.Reasons) > 0 && !strings.Contains(got, v.Reasons[0].Advice.ZH) {
+		got := strings.ReplaceAll(p.Text(".do"), "\n", "")
+		if len(v.Reasons) > 0 && !strings.Contains(got, v.Reasons[0].Advice.ZH) {
 			t.Errorf("%s: the page advises %q, want %q", row.state, got, v.Reasons[0].Advice.ZH)
 		}
 		if got := p.Text(".ok .caution"); (got != "") != (row.code == c.warned) {
@@ -241,7 +242,8 @@ func (c *counter) wantPrinted(t *testing.T, p *browsertest.Page, want verdict.Re
 		pdf, _, err = page.PrintToPDF().WithPreferCSSPageSize(true).Do(ctx)
 		return err
 	}))
-	if pages, a5 := bytes.Count(pdf, []byte("/MediaBox")), bytes.Count(pdf, []byte("/MediaBox [0 0 420")); pages != 1 || a5 != 1 {
+	pages, a5 := bytes.Count(pdf, []byte("/MediaBox")), bytes.Count(pdf, []byte("/MediaBox [0 0 420"))
+	if pages != 1 || a5 != 1 {
 		t.Errorf("the receipt prints on %d pages, %d of them A5, want one A5 page", pages, a5)
 	}
 	d, err := receipt.Read(picture, nil)

@@ -32,7 +32,8 @@ func TestHandler(t *testing.T) {
 	}
 	plain := get("", "Accept-Encoding", "gzip;q=0", http.StatusOK)
 	packed := get("", "Accept-Encoding", "deflate, gzip", http.StatusOK)
-	if got := trusttest.Must(io.ReadAll(trusttest.Must(gzip.NewReader(packed.Body)))); string(got) != plain.Body.String() {
+	got := trusttest.Must(io.ReadAll(trusttest.Must(gzip.NewReader(packed.Body))))
+	if string(got) != plain.Body.String() {
 		t.Error("the compressed page differs from the plain one")
 	}
 	get("", "If-None-Match", plain.Header().Get("ETag"), http.StatusNotModified)

@@ -84,7 +84,8 @@ func (c *country) testWaiting(t *testing.T, p *browsertest.Page) {
 		entry(l, guizhou).Clocks = &national.Clocks{HeadInterval: 1, MaxHeadAge: 5, Grace: 86400}
 	})
 	sign := func(key int) {
-		if _, err := c.node.Client.PostNationalDraft(t.Context(), trusttest.Must(next.Sign(c.NationalKeys[key]))); err != nil {
+		_, err := c.node.Client.PostNationalDraft(t.Context(), trusttest.Must(next.Sign(c.NationalKeys[key])))
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

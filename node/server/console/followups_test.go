@@ -99,7 +99,8 @@ func (v *visit) copyFromFile(token, bare string) {
 
 	counterPaste(p, bare) // the next person does not end the wait
 	p.WaitText(".verdict.ok", "不带证照标识")
-	if text := p.Text(".verdict > .buttons"); strings.Contains(p.Text(".follow-up"), citizen) || !strings.Contains(text, "按姓名和号码查找") {
+	text := p.Text(".verdict > .buttons")
+	if strings.Contains(p.Text(".follow-up"), citizen) || !strings.Contains(text, "按姓名和号码查找") {
 		v.Errorf("the page offers %q beside %q, want the search and a masked name", text, p.Text(".follow-up"))
 	}
 	p.WaitText(".follow-up", "不属于上面的结果")

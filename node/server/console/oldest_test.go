@@ -42,7 +42,8 @@ func TestFilesNeedNoNewerBrowser(t *testing.T) {
 	}
 	for _, name := range names {
 		code[name] = comments.ReplaceAllString(string(trusttest.Must(os.ReadFile(name))), "")
-		if _, scripts, ok := strings.Cut(code[name], "<script"); ok && !strings.Contains(strings.Split(scripts, ">")[0], "lib/browser.js") {
+		_, scripts, ok := strings.Cut(code[name], "<script")
+		if ok && !strings.Contains(strings.Split(scripts, ">")[0], "lib/browser.js") {
 			t.Errorf("the first script of %s is not lib/browser.js", name)
 		}
 	}

@@ -175,7 +175,8 @@ func TestOperateCRLs(t *testing.T) {
 
 func TestOperateMirrors(t *testing.T) {
 	p, nodes := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 1})
-	if _, err := nodes[0].AddToken(access.Principal{Role: access.RoleMirror, Name: "shenzhen", Region: "440300"}); err != nil {
+	_, err := nodes[0].AddToken(access.Principal{Role: access.RoleMirror, Name: "shenzhen", Region: "440300"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	operateShows(p, "operate-mirror-new", "从未报告")

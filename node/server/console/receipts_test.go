@@ -58,7 +58,8 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 		paper = trusttest.Must(receipt.PNG(genuine))
 	}
 	for _, kind := range []string{"application/json", "text/plain"} {
-		if got := string(postTo(here, "/v1/verify", kind, signed.Envelope)); !strings.HasPrefix(got, `{"result":"not-read","reasons":[{"code":"is-a-receipt"`) {
+		got := string(postTo(here, "/v1/verify", kind, signed.Envelope))
+		if !strings.HasPrefix(got, `{"result":"not-read","reasons":[{"code":"is-a-receipt"`) {
 			t.Errorf("verifying a receipt as %s = %.200s, want not-read", kind, got)
 		}
 	}
@@ -90,7 +91,8 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 		l.Provinces[0].RetiredHeadKeys = []national.RetiredKey{{Key: l.Provinces[0].HeadKeys[0].Key, Until: l.Provinces[0].Since}}
 		l.Provinces[0].HeadKeys = []national.Key{trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, "310000"))}
 	})
-	if got := postTo(here, "/v1/national-list", "application/json", string(next.Raw)); bytes.Contains(got, []byte(`"title"`)) {
+	got := postTo(here, "/v1/national-list", "application/json", string(next.Raw))
+	if bytes.Contains(got, []byte(`"title"`)) {
 		t.Fatalf("publishing the national list: %s", got)
 	}
 	counterPaste(p, receipt.Code(genuine))

@@ -26,7 +26,8 @@ func fetch(h http.Handler, name string) *httptest.ResponseRecorder {
 func wantNoVerifier(t *testing.T, h http.Handler) {
 	t.Helper()
 	for _, name := range []string{"patrol/verdict.wasm", "patrol/wasm_exec.js", "patrol/version.js"} {
-		if w := fetch(h, name); w.Code != http.StatusNotFound || !strings.Contains(w.Body.String(), generateCommand+"\n"+buildCommand) {
+		w := fetch(h, name)
+		if w.Code != http.StatusNotFound || !strings.Contains(w.Body.String(), generateCommand+"\n"+buildCommand) {
 			t.Errorf("GET %s = %d %q, want 404 with the commands", name, w.Code, w.Body)
 		}
 	}
@@ -69,7 +70,8 @@ func TestVerifierIsFetchedOnFirstUse(t *testing.T) {
 			t.Errorf("version.js = %s, want version %q and the file %s", script, version, name)
 		}
 	}
-	if w := fetch(h, "patrol/verdict.wasm"); w.Body.String() != "one/verdict.wasm.br" || w.Header().Get("Content-Encoding") != "br" {
+	w := fetch(h, "patrol/verdict.wasm")
+	if w.Body.String() != "one/verdict.wasm.br" || w.Header().Get("Content-Encoding") != "br" {
 		t.Errorf("GET verdict.wasm = %q with %v, want the builder's file as Brotli", w.Body, w.Header())
 	}
 	if got := requests.Load(); got != 2 {

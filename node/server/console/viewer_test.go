@@ -200,7 +200,8 @@ func (g *gallery) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 	p.Eval("release()", nil)
 
 	trusttest.Must(g.node.Client.PushBatch(t.Context(), g.police.Token, g.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))
-	if v := trusttest.Must(g.node.Client.Verify(t.Context(), verdict.Request{Credential: code, Consistency: "linearizable"})); v.Result != verdict.Invalid {
+	v := trusttest.Must(g.node.Client.Verify(t.Context(), verdict.Request{Credential: code, Consistency: "linearizable"}))
+	if v.Result != verdict.Invalid {
 		t.Fatalf("after its revocation the code is %s", v.Result)
 	}
 	p.Wait(`!document.querySelector(".viewer")`)

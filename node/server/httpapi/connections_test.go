@@ -106,7 +106,8 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 		}
 	}
 	for _, c := range mine[2:] { // each begins a request, so none is idle
-		if _, err := io.WriteString(c, "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n"); err != nil {
+		_, err := io.WriteString(c, "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n")
+		if err != nil {
 			t.Fatal(err)
 		}
 		_ = c.SetReadDeadline(time.Now().Add(10 * time.Second))
@@ -225,7 +226,8 @@ func TestOneByteASecond(t *testing.T) {
 				if took := time.Since(begun); took < 5*time.Second || took > 15*time.Second {
 					t.Errorf("the connection ended after %s, want about %s", took, route.ReadTimeout)
 				}
-				if got := strings.TrimPrefix(string(answer), "HTTP/1.1 "); (c.want == "" && len(got) > 0 && got[0] != '4') || !strings.HasPrefix(got, c.want) {
+				got := strings.TrimPrefix(string(answer), "HTTP/1.1 ")
+				if (c.want == "" && len(got) > 0 && got[0] != '4') || !strings.HasPrefix(got, c.want) {
 					t.Errorf("answer %.60q, want status %q", answer, c.want)
 				}
 				_ = here.Close()

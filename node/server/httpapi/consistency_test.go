@@ -92,7 +92,8 @@ func TestConsistency(t *testing.T) {
 	}
 	// The real registry grants both.
 	f := w.Front(t)
-	if got := f.Send(apitest.Request{Path: status + "&consistency=linearizable&index=1"}); got.Code != http.StatusOK || !strings.Contains(got.Body.String(), "standing") {
+	got := f.Send(apitest.Request{Path: status + "&consistency=linearizable&index=1"})
+	if got.Code != http.StatusOK || !strings.Contains(got.Body.String(), "standing") {
 		t.Errorf("a linearizable status = %d %s, want 200", got.Code, got.Body)
 	}
 }
@@ -120,7 +121,8 @@ func TestRequestsBeforeCatchingUp(t *testing.T) {
 		f = w.FrontWith(t, func(c *apitest.Config) {
 			c.Reader, c.Consistency = lagging{c.Reader}, &consistencySpy{err: consensus.ErrNoLeader}
 		})
-		if got := f.Send(ask); strings.Contains(got.Body.String(), `"result":"valid"`) || !strings.Contains(got.Body.String(), "no-leader") {
+		got := f.Send(ask)
+		if strings.Contains(got.Body.String(), `"result":"valid"`) || !strings.Contains(got.Body.String(), "no-leader") {
 			t.Errorf("%s without a leader: %d %s, want no-leader", ask.Path, got.Code, got.Body)
 		}
 	}
@@ -156,7 +158,8 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 		{Path: "/v1/feed/" + string(sample.Code), Token: w.OwnToken},
 		{Method: http.MethodPost, Path: "/v1/offline-pack", Kind: route.JSONType, Body: `{"provinces":[{"province":"` + string(sample.Code) + `"}]}`},
 	} {
-		if got := f.Send(r); got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), "recovering") {
+		got := f.Send(r)
+		if got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), "recovering") {
 			t.Errorf("%s = %d %.200s, want 503 with the reason", r.Path, got.Code, got.Body)
 		}
 	}
@@ -185,7 +188,8 @@ func TestBackupCatchesUp(t *testing.T) {
 				cfg.Reader = lagging{cfg.Reader}
 			}
 		})
-		if got := f.Send(apitest.Request{Path: "/v1/snapshot", Token: operator}).Code; got != test.want || seen.linearize != 1 {
+		got := f.Send(apitest.Request{Path: "/v1/snapshot", Token: operator}).Code
+		if got != test.want || seen.linearize != 1 {
 			t.Errorf("%+v: status %d after %d calls of Linearize, want %d after one", test, got, seen.linearize, test.want)
 		}
 	}

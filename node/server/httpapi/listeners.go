@@ -71,7 +71,8 @@ func (l filteredListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if from := conn.RemoteAddr().String(); l.server.shared.AddressFilter.Allows(from) || l.server.proxies.Contains(from) {
+		from := conn.RemoteAddr().String()
+		if l.server.shared.AddressFilter.Allows(from) || l.server.proxies.Contains(from) {
 			return conn, nil
 		}
 		_ = conn.Close()

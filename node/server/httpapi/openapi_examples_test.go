@@ -107,7 +107,8 @@ func examples(t *testing.T) exchanges {
 			fresh[name] = x
 		}
 	}
-	if err := os.WriteFile(examplesFile, append(trusttest.Must(json.MarshalIndent(fresh, "", " ")), '\n'), 0o644); err != nil {
+	err := os.WriteFile(examplesFile, append(trusttest.Must(json.MarshalIndent(fresh, "", " ")), '\n'), 0o644)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return fresh

@@ -98,7 +98,8 @@ func schemas(t *testing.T, roots []reflect.Type) map[string]*jsonschema.Schema {
 	named := namedTypes(roots)
 	var dirs []string
 	for _, x := range named { // the comments of the other packages are not written for clients
-		if dir, ok := strings.CutPrefix(x.PkgPath(), "github.com/hutong-project/hutong/node/"); ok && !slices.Contains([]string{"base/expiry", "security/auditlog"}, dir) {
+		dir, ok := strings.CutPrefix(x.PkgPath(), "github.com/hutong-project/hutong/node/")
+		if ok && !slices.Contains([]string{"base/expiry", "security/auditlog"}, dir) {
 			dirs = append(dirs, "../../"+dir)
 		}
 	}

@@ -171,7 +171,8 @@ func TestJoin(t *testing.T) {
 	c.digest, c.asked = trust.Digest{}, nil
 	var nodes api.Cluster
 	apitest.Read(t, f.Send(send), &nodes)
-	if want := "join n4 127.0.0.1:1"; c.digest != sm3.Sum([]byte(made.Token)) || c.asked[0] != want || len(nodes.Nodes) != 1 {
+	want := "join n4 127.0.0.1:1"
+	if c.digest != sm3.Sum([]byte(made.Token)) || c.asked[0] != want || len(nodes.Nodes) != 1 {
 		t.Errorf("joining asks for %q with %s and answers %+v, want %q, the token's digest and the nodes", c.asked, c.digest, nodes, want)
 	}
 	c.err = trust.Refuse(trust.BadToken, "used")

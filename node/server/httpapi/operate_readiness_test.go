@@ -121,7 +121,8 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 	if got := f.Send(apitest.Request{Path: "/readyz"}); got.Code != http.StatusOK || got.Body.String() != want {
 		t.Errorf("GET /readyz = %d %q, want 200 %q", got.Code, got.Body, want)
 	}
-	if got := f.Send(apitest.Request{Path: "/readyz?verbose"}).Body.String(); !strings.Contains(got, "province 330000 stale") {
+	got := f.Send(apitest.Request{Path: "/readyz?verbose"}).Body.String()
+	if !strings.Contains(got, "province 330000 stale") {
 		t.Errorf("GET /readyz?verbose = %q, want 330000 stale", got)
 	}
 	const chinese = "310000 自 2027-01-15T07:00:00Z 起被暂停；协调方说明的原因：trust list"

@@ -161,7 +161,8 @@ func TestLists(t *testing.T) {
 	if first.Code != http.StatusOK || tag != `"`+w.Held().National+`"` {
 		t.Fatalf("status %d, ETag %s, want 200 and the digest %s", first.Code, tag, w.Held().National)
 	}
-	if got := f.Send(apitest.Request{Path: held}); got.Code != 200 || !bytes.Equal(got.Body.Bytes(), first.Body.Bytes()) {
+	got := f.Send(apitest.Request{Path: held})
+	if got.Code != 200 || !bytes.Equal(got.Body.Bytes(), first.Body.Bytes()) {
 		t.Errorf("the first national list = %d, want what is in force", got.Code)
 	}
 	notModified := f.Send(apitest.Request{Path: "/v1/national-list", Header: http.Header{"If-None-Match": {tag}}})
@@ -175,10 +176,12 @@ func TestLists(t *testing.T) {
 	if accepted.Number != number+1 || accepted.Index == 0 || accepted.Digest.String() != w.Held().National {
 		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
 	}
-	if got := f.Send(apitest.Request{Path: "/v1/national-list", Header: http.Header{"If-None-Match": {tag}}}); got.Code != 200 || !bytes.Equal(got.Body.Bytes(), next) {
+	got = f.Send(apitest.Request{Path: "/v1/national-list", Header: http.Header{"If-None-Match": {tag}}})
+	if got.Code != 200 || !bytes.Equal(got.Body.Bytes(), next) {
 		t.Errorf("with the old tag: status %d, want 200 with the new list", got.Code)
 	}
-	if got := f.Send(apitest.Request{Path: held}); got.Code != 200 || !bytes.Equal(got.Body.Bytes(), first.Body.Bytes()) {
+	got = f.Send(apitest.Request{Path: held})
+	if got.Code != 200 || !bytes.Equal(got.Body.Bytes(), first.Body.Bytes()) {
 		t.Errorf("the first national list = %d, want the old one", got.Code)
 	}
 
@@ -192,7 +195,8 @@ func TestLists(t *testing.T) {
 		t.Errorf("status %d, want the trust list as it was published", shown.Code)
 	}
 	tag = shown.Header().Get("ETag")
-	if got := f.Send(apitest.Request{Path: "/v1/trust-lists/310000", Header: http.Header{"If-None-Match": {tag}}}); got.Code != http.StatusNotModified {
+	got = f.Send(apitest.Request{Path: "/v1/trust-lists/310000", Header: http.Header{"If-None-Match": {tag}}})
+	if got.Code != http.StatusNotModified {
 		t.Errorf("If-None-Match = %d, want 304", got.Code)
 	}
 	var provinces []api.ProvinceState

@@ -21,7 +21,8 @@ func TestOneCauseDoesNotHideAnotherInTheLog(t *testing.T) {
 	for _, cause := range []openid.Cause{openid.NoGroups, openid.Algorithm, openid.NoGroups} {
 		w := httptest.NewRecorder()
 		_ = reportOIDC(&route.Call{W: w, R: httptest.NewRequest("GET", "/v1/session/oidc/callback", nil), Log: logger}, cause.Wrap(errors.New("details")))
-		if got := w.Header().Get("Location"); !strings.HasSuffix(got, "#"+string(cause)) || strings.Count(log.String(), "cause="+string(cause)) != 1 {
+		got := w.Header().Get("Location")
+		if !strings.HasSuffix(got, "#"+string(cause)) || strings.Count(log.String(), "cause="+string(cause)) != 1 {
 			t.Errorf("%s leads to %s and the log %q, want its own page and one line", cause, got, &log)
 		}
 	}

@@ -59,7 +59,8 @@ func TestSessionCookie(t *testing.T) {
 	if !strings.HasPrefix(cookie.Name, "__Host-") || !cookie.Secure || !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode || cookie.MaxAge != 0 {
 		t.Errorf("cookie = %v, want __Host-, Secure, HttpOnly, SameSite=Strict and no lifetime", cookie)
 	}
-	if shown := got.Body.String() + f.Log.String(); strings.Contains(shown, w.OwnToken) || strings.Contains(shown, cookie.Value) {
+	shown := got.Body.String() + f.Log.String()
+	if strings.Contains(shown, w.OwnToken) || strings.Contains(shown, cookie.Value) {
 		t.Errorf("the response or the log contains a secret: %s", shown)
 	}
 	for _, c := range []struct {
@@ -80,7 +81,8 @@ func TestSessionCookie(t *testing.T) {
 		{"after sign-out", "POST", "status-previews", id, "", 401},
 	} {
 		header := http.Header{"Cookie": {cookie.Name + "=" + cookie.Value}, api.SessionHeader: {c.user}, "Sec-Fetch-Site": {c.site}}
-		if got := f.Send(apitest.Request{Method: c.method, Path: base + c.path, Kind: route.JSONType, Header: header}); got.Code != c.want {
+		got := f.Send(apitest.Request{Method: c.method, Path: base + c.path, Kind: route.JSONType, Header: header})
+		if got.Code != c.want {
 			t.Errorf("%s: status %d %s, want %d", c.name, got.Code, got.Body, c.want)
 		}
 	}
@@ -94,7 +96,8 @@ func TestLimitsCountTheClientBehindAProxy(t *testing.T) {
 		client string
 		want   int
 	}{{"10.0.0.1", 200}, {"10.0.0.1", 429}, {"10.0.0.9, 10.0.0.1", 429}, {"10.0.0.2", 200}, {"10.0.0.3, 203.0.113.1", 403}, {"unknown", 403}} {
-		if got := f.Send(apitest.Request{Path: "/livez", Header: http.Header{"X-Forwarded-For": {c.client}}}); got.Code != c.want {
+		got := f.Send(apitest.Request{Path: "/livez", Header: http.Header{"X-Forwarded-For": {c.client}}})
+		if got.Code != c.want {
 			t.Errorf("X-Forwarded-For %s: status %d, want %d", c.client, got.Code, c.want)
 		}
 	}

@@ -147,7 +147,8 @@ func TestSlowUploadToSharingGetsItsVerdict(t *testing.T) {
 		body := `{"head":{"accessToken":"T"},"data":{"certificate":"UEsDBAAA` + strings.Repeat("AAAA", 1<<20) + `"}}`
 		resp := trusttest.Must(s.line(1, 1000).Post("http://node/license/national/verifyfile", route.JSONType, strings.NewReader(body)))
 		defer resp.Body.Close()
-		if got := string(trusttest.Must(io.ReadAll(resp.Body))); !strings.Contains(got, "[not-read ") || strings.Contains(got, string(verdict.TooCostly)) {
+		got := string(trusttest.Must(io.ReadAll(resp.Body)))
+		if !strings.Contains(got, "[not-read ") || strings.Contains(got, string(verdict.TooCostly)) {
 			t.Errorf("verifyfile = %s, want the verdict not-read", got)
 		}
 	})
@@ -162,7 +163,8 @@ func TestStalledUpload(t *testing.T) {
 			"/license/national/verifyfile": `"status":"2","message":"服务超时：上传停滞`,
 		} {
 			for _, piece := range []int{0, api.UploadChunk / 4} {
-				if status, got := s.post(s.dial(1), path, 1<<20, 512<<10, piece); status != http.StatusRequestTimeout || !strings.Contains(got, want) {
+				status, got := s.post(s.dial(1), path, 1<<20, 512<<10, piece)
+				if status != http.StatusRequestTimeout || !strings.Contains(got, want) {
 					t.Errorf("%s in pieces of %d bytes = %d %s, want 408 with %s", path, piece, status, got, want)
 				}
 			}

@@ -23,7 +23,8 @@ func TestSamples(t *testing.T) {
 	}
 	seconds.Observe(3)
 	all := h.Samples()
-	if last := all[len(all)-1]; len(all) != keptSamples+1 || last.Verdicts != 100 || last.VerdictMicros != 2e6 || last.PublishMicros != 0 {
+	last := all[len(all)-1]
+	if len(all) != keptSamples+1 || last.Verdicts != 100 || last.VerdictMicros != 2e6 || last.PublishMicros != 0 {
 		t.Errorf("got %d samples ending in %+v, want %d ending in 100 verdicts within 2 s", len(all), last, keptSamples+1)
 	}
 }

@@ -222,7 +222,8 @@ func (h *Handler) warnings(v *registry.View) (all []string) {
 	if v.National == nil || h.clockDoubt(v) != "" {
 		return all
 	}
-	if p := v.Provinces[v.Own]; p != nil && p.Head != nil && p.Head.Issued > h.Now()+trust.Time(v.National.Policy.Skew) {
+	p := v.Provinces[v.Own]
+	if p != nil && p.Head != nil && p.Head.Issued > h.Now()+trust.Time(v.National.Policy.Skew) {
 		all = append(all, fmt.Sprintf("the head of %[1]s is dated %[2]s because the cluster's clocks were ahead. Until then other provinces "+
 			"reject its heads and miss its revocations. Ask the coordinator to run `hutong national new-epoch %[1]s` "+
 			"with a node of another province, then publish a new trust list (docs/operate/nodes.md)", v.Own, p.Head.Issued))

@@ -51,9 +51,10 @@ func (c *Call) AccessCheck() func() error {
 	}
 	find, key := c.tokens.Principal, BearerToken(c.R)
 	// The ticket that stands for a certificate may expire during a long download.
-	if entries, ok := c.tokens.(interface {
+	entries, ok := c.tokens.(interface {
 		ByDigest(string) (access.Principal, error)
-	}); ok && was.Digest != "" {
+	})
+	if ok && was.Digest != "" {
 		find, key = entries.ByDigest, was.Digest
 	}
 	return func() error {

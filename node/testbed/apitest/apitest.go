@@ -136,7 +136,8 @@ func WantProblem(t testing.TB, resp *http.Response, status int, code string) api
 		t.Errorf("problem %+v, want status %d, code %s, its type and a title", p, status, code)
 	}
 	retry := resp.Header.Get("Retry-After")
-	if wants := status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests; wants != (retry != "") {
+	wants := status == http.StatusServiceUnavailable || status == http.StatusTooManyRequests
+	if wants != (retry != "") {
 		t.Errorf("Retry-After %q with status %d", retry, status)
 	}
 	return p

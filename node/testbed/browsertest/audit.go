@@ -78,7 +78,8 @@ func (p *Page) savePicture(name string, size Size) {
 	p.t.Helper()
 	var png []byte
 	p.Run(p.window.picture(size, &png))
-	if err := errors.Join(os.MkdirAll(*pictures, 0o755), os.WriteFile(filepath.Join(*pictures, name), png, 0o644)); err != nil {
+	err := errors.Join(os.MkdirAll(*pictures, 0o755), os.WriteFile(filepath.Join(*pictures, name), png, 0o644))
+	if err != nil {
 		p.t.Fatal(err)
 	}
 }

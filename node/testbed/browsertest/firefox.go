@@ -76,7 +76,8 @@ func openFirefox(t testing.TB, fault func(string)) (window, error) {
 		defer cancel()
 		_ = b.call(ctx, "browser.removeUserContext", object{"userContext": profile}, nil)
 	})
-	if err := b.call(t.Context(), "browsingContext.create", object{"type": "window", "userContext": profile}, &made); err != nil {
+	err = b.call(t.Context(), "browsingContext.create", object{"type": "window", "userContext": profile}, &made)
+	if err != nil {
 		return nil, err
 	}
 	w := &firefoxWindow{bidi: b, id: made.Context}

@@ -62,7 +62,8 @@ func openQt(t testing.TB, fault func(string)) (window, error) {
 		return nil, err
 	}
 	var agent string
-	if err := chromedp.Run(ctx, chromedp.Evaluate("navigator.userAgent", &agent)); err != nil || !strings.Contains(agent, " Chrome/87.") {
+	err = chromedp.Run(ctx, chromedp.Evaluate("navigator.userAgent", &agent))
+	if err != nil || !strings.Contains(agent, " Chrome/87.") {
 		return nil, fmt.Errorf("the engine of Qt is %q (error %v), want Chromium 87", agent, err)
 	}
 	return w, nil

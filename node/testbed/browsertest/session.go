@@ -41,7 +41,8 @@ func Token(t testing.TB, n *nodetest.Node, name, authority string, also ...*node
 	ctx, cancel := context.WithTimeout(t.Context(), *waitTimeout)
 	defer cancel()
 	for _, n := range append(also, n) {
-		if err := nodetest.Until(ctx, "the node accepts the token", func() (bool, error) { return accepts(ctx, n, token) }); err != nil {
+		err := nodetest.Until(ctx, "the node accepts the token", func() (bool, error) { return accepts(ctx, n, token) })
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

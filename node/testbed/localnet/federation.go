@@ -50,7 +50,8 @@ func (f *Federation) Exited() error { return exited(f.Nodes()) }
 func (f *Federation) Await(ctx context.Context, what string, within time.Duration, check func(*Node, context.Context) error) error {
 	all := f.Nodes()
 	for _, n := range all {
-		if err := Retry(ctx, "node "+n.Name+" "+what, within, func(ctx context.Context) error { return check(n, ctx) }, all...); err != nil {
+		err := Retry(ctx, "node "+n.Name+" "+what, within, func(ctx context.Context) error { return check(n, ctx) }, all...)
+		if err != nil {
 			return err
 		}
 	}

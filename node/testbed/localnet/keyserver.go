@@ -38,7 +38,8 @@ func (h *KeyServer) Start(ctx context.Context) error {
 	if err := h.process.Start(); err != nil {
 		return err
 	}
-	if err := Retry(ctx, h.Socket, time.Minute, func(context.Context) error { return h.Protector.KeyServer.Ping() }, &h.process); err != nil {
+	err := Retry(ctx, h.Socket, time.Minute, func(context.Context) error { return h.Protector.KeyServer.Ping() }, &h.process)
+	if err != nil {
 		return errors.Join(err, h.Stop())
 	}
 	return nil

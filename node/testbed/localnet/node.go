@@ -175,7 +175,8 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 		env.Network = n.Host
 	}
 	var opened interface{ Run(context.Context) error }
-	if log := n.Logger.With("node", n.Name); cfg.Mirror != nil {
+	log := n.Logger.With("node", n.Name)
+	if cfg.Mirror != nil {
 		opened, err = mirror.Open(mirror.Config{Settings: cfg, Logger: log, Environment: env})
 	} else {
 		opened, err = node.OpenIn(env, cfg, log)

@@ -29,7 +29,8 @@ func scripted(t *testing.T, script string) *Node {
 func TestRetryReportsAnUnexpectedExit(t *testing.T) {
 	n := scripted(t, "echo disk full; exit 75")
 	err := Retry(t.Context(), "nothing", Timeout, func(context.Context) error { return io.EOF }, n)
-	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 75 || !strings.Contains(err.Error(), "disk full") {
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	if !ok || exit.ExitCode() != 75 || !strings.Contains(err.Error(), "disk full") {
 		t.Errorf("Retry() = %v, want exit code 75 with the log", err)
 	}
 	if n.Kill() == nil || n.Stop() == nil {
@@ -51,10 +52,11 @@ func TestKillAndRestart(t *testing.T) {
 }
 
 func TestRetryGivesUp(t *testing.T) {
-	if err := Retry(t.Context(), "nothing", Timeout, func(context.Context) error { return Permanent(io.EOF) }); err != io.EOF {
+	err := Retry(t.Context(), "nothing", Timeout, func(context.Context) error { return Permanent(io.EOF) })
+	if err != io.EOF {
 		t.Errorf("Retry(a permanent error) = %v, want %v", err, io.EOF)
 	}
-	err := Retry(t.Context(), "nothing", time.Millisecond, func(context.Context) error { return io.EOF })
+	err = Retry(t.Context(), "nothing", time.Millisecond, func(context.Context) error { return io.EOF })
 	if !errors.Is(err, io.EOF) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("Retry(a lasting error) = %v, want the timeout and the last error", err)
 	}

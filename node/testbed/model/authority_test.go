@@ -261,7 +261,8 @@ func (w *world) propose(n *member, d *draft, f *model.Fact) *proposal {
 func (w *world) approve(n *member, p *proposal) {
 	f := w.truth.Repeat(p.stated)
 	var out struct{ Position *uint64 }
-	switch r := w.write(n, request{route: "POST /v1/status-proposals/" + p.id + "/approve", token: p.by.secondToken}, &out); {
+	r := w.write(n, request{route: "POST /v1/status-proposals/" + p.id + "/approve", token: p.by.secondToken}, &out)
+	switch {
 	case r.refused():
 		w.truth.Drop(f)
 	case r.ok() && p.licence != nil && slices.ContainsFunc(p.licence.events[p.seen:], w.inLog):
@@ -357,7 +358,8 @@ func (w *world) crl() bool {
 	p := a.authority.home
 	time.Sleep(time.Second) // CRLs differ in their dates
 	entries := p.crl.Entries
-	switch i := slices.IndexFunc(entries, func(e certs.RevokedEntry) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) }); {
+	i := slices.IndexFunc(entries, func(e certs.RevokedEntry) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) })
+	switch {
 	case i < 0:
 		reason := pick(w, "reason", []certs.Reason{certs.KeyCompromise, certs.CessationOfOperation, certs.CertificateHold, certs.CertificateHold})
 		entries = append(entries, certs.RevokedEntry{SerialDER: a.certificate.SerialDER, Reason: reason, Revoked: now() - trust.Time(w.number("hours ago", 2)*hour)})

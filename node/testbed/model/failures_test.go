@@ -180,7 +180,8 @@ func (w *world) disaster() *province {
 	}
 	w.meanwhile(p)
 	w.lose(p)
-	if side := p.nodes[0].host.Side(); w.chance("its neighbours fail too", 60) {
+	side := p.nodes[0].host.Side()
+	if w.chance("its neighbours fail too", 60) {
 		w.notef("the provinces that %s reached are cut off, and it reaches the others", p.Code)
 		w.divide(func(n *member) int {
 			if n.home != p && n.host.Side() == side {

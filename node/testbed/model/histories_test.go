@@ -66,14 +66,16 @@ func TestModel(t *testing.T) {
 	}
 	for _, d := range endpoints {
 		for _, route := range d.routes {
-			if route = d.name + ": " + route; *totalSteps**allEndpoints >= 100*100 && counts.counts[[3]string{"routes of endpoints", route, "valid"}] == 0 {
+			route = d.name + ": " + route
+			if *totalSteps**allEndpoints >= 100*100 && counts.counts[[3]string{"routes of endpoints", route, "valid"}] == 0 {
 				t.Errorf("%s has never said valid, so nothing about it was checked", route)
 			}
 		}
 		if d.at != nodesOnly && *totalSteps**allEndpoints >= 100*100 && counts.counts[[3]string{"endpoints of mirrors", d.name, "valid"}] == 0 {
 			t.Errorf("%s has never said valid at a mirror", d.name)
 		}
-		if takesPDF := d.scope == model.Verdict && d.serves == nil && !d.neverInvalid; takesPDF && *totalSteps**allEndpoints >= 200*100 &&
+		takesPDF := d.scope == model.Verdict && d.serves == nil && !d.neverInvalid
+		if takesPDF && *totalSteps**allEndpoints >= 200*100 &&
 			counts.counts[[3]string{"endpoints, about a PDF", d.name, "valid"}] == 0 {
 			t.Errorf("%s has never called a PDF valid", d.name)
 		}

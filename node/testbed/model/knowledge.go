@@ -289,7 +289,8 @@ func (w *World) explain(n *Node, c Credential, s Statement, now int64) (needed [
 	for known := range states(facts, optional) {
 		if judge(c, s.Scope, known, now)&s.Says != 0 {
 			explained = true
-			if needed = slices.DeleteFunc(needed, func(f *Fact) bool { return !slices.Contains(known, f) }); len(needed) == 0 || !s.Live {
+			needed = slices.DeleteFunc(needed, func(f *Fact) bool { return !slices.Contains(known, f) })
+			if len(needed) == 0 || !s.Live {
 				break
 			}
 		}

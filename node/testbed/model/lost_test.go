@@ -46,7 +46,8 @@ func (w *world) loseEventDuringSuspension() {
 	d := &draft{by: l.authority(), licence: l, name: l.name(false)}
 	f := w.truth.State(model.Fact{Kind: model.Event, Province: home.name(), About: l.truth.Licence, Status: "suspended", Since: int64(now())})
 	d.fact = *f
-	if r := w.write(home.nodes[0], request{route: "POST /v1/status-batches", token: d.by.Token, body: d.json(label(f))}, nil); !r.ok() {
+	r := w.write(home.nodes[0], request{route: "POST /v1/status-batches", token: d.by.Token, body: d.json(label(f))}, nil)
+	if !r.ok() {
 		w.failf("the event is refused: %s %s", r, r.problem.Detail)
 	}
 	w.logged(home.nodes[0], d, f, api.Position{}, false)

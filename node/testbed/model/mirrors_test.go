@@ -195,7 +195,8 @@ func (w *world) restoreBehindMirror(b backup, write func()) {
 	w.restoreFrom(p, b)
 	w.heal()
 	after, _ := w.stateOf(p.nodes[0])
-	if had, has := provinceIn(before, p), provinceIn(after, p); has.Log.Size < had.Log.Size || has.Sequence < had.Sequence {
+	had, has := provinceIn(before, p), provinceIn(after, p)
+	if has.Log.Size < had.Log.Size || has.Sequence < had.Sequence {
 		w.failf("%s had %+v, and its restored home has %+v", mirror.name, had, has)
 	}
 	w.touchProvince(p)

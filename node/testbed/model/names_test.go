@@ -118,7 +118,8 @@ func (w *world) linked(file *licence) bool {
 // relate completes a draft about a licence with several names. It leaves out the statuses whose reach depends on earlier events: see
 // "Limits" in docs/evidence/correctness.md.
 func (w *world) relate(d *draft) {
-	switch l, f := d.licence, &d.fact; {
+	l, f := d.licence, &d.fact
+	switch {
 	case l.shows != nil:
 		f.Status, f.PassesTo = "revoked", l.truth.Shows
 	case l.localNumber != "":

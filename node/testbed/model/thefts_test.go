@@ -61,7 +61,8 @@ func (w *world) stealKeysOf(p *province) (*province, []*model.Fact) {
 	a := w.listAnchor(p.authorities[0], now()-100*trusttest.Day, p.CA)
 	p.anchors = p.anchors[:len(p.anchors)-1] // no honest operation uses it
 	time.Sleep(time.Second)
-	if d := w.draftEvent(func(l *licence) bool { return l.home() == p && l.authority().Operated && !l.related() }); d != nil {
+	d := w.draftEvent(func(l *licence) bool { return l.home() == p && l.authority().Operated && !l.related() })
+	if d != nil {
 		d.fact.Status = "valid"
 		w.submit(d)
 	}

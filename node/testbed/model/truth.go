@@ -215,7 +215,8 @@ func lastEnd(events []*Fact) *Fact {
 }
 
 func judgeEvents(events []*Fact, now int64) Answer {
-	switch e, end := fold(events), lastEnd(events).Expires; {
+	e, end := fold(events), lastEnd(events).Expires
+	switch {
 	case e == nil:
 		return Valid
 	case e.Status == "valid" && (end == 0 || now <= end):

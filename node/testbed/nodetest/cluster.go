@@ -84,12 +84,14 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	}
 	if plan.Queries {
 		requester := Requester{Code: trusttest.AuthorityCode(p.Code, 9000)}
-		if requester.Token, err = access.AddRequesterToken(settings.Draft, "test-requester", requester.Code); err != nil {
+		requester.Token, err = access.AddRequesterToken(settings.Draft, "test-requester", requester.Code)
+		if err != nil {
 			return err
 		}
 		f.Requesters[p.Code], shared.API.Sharing = requester, &config.Sharing{}
 		shared.Keys.Encryption = []string{filepath.Join(c.Dir, "encryption.pem")}
-		if err := keyfile.SaveSM2(shared.Keys.Encryption[0], keyclient.RoleEncryption, p.EncryptionKey(), Protector); err != nil {
+		err := keyfile.SaveSM2(shared.Keys.Encryption[0], keyclient.RoleEncryption, p.EncryptionKey(), Protector)
+		if err != nil {
 			return err
 		}
 	}

@@ -44,7 +44,8 @@ func (s *scanning) want(token string, q verdict.Request, want string) *verdict.V
 	} else if err == nil {
 		got = fmt.Sprint(v.Result, " ", v.Basis, " ", v.Reasons[0].Finding)
 	}
-	if text := string(must(json.Marshal(v))) + fmt.Sprint(err); got != want || strings.Contains(text, s.secrets[len(s.secrets)-1]) {
+	text := string(must(json.Marshal(v))) + fmt.Sprint(err)
+	if got != want || strings.Contains(text, s.secrets[len(s.secrets)-1]) {
 		s.Fatalf("Verify = %s in %s, want %s without the code", got, text, want)
 	}
 	return v
@@ -91,7 +92,8 @@ func (s *scanning) receipt() {
 	s.must(json.Unmarshal(s.http(s.counter, "POST", "/v1/verify/receipt", s.requester.Token, string(must(json.Marshal(q)))), &signed))
 	r := must(receipt.Read([]byte(signed.Envelope), nil)).Receipt
 	want := fmt.Sprintf(`{"query":%q,"pattern":"app","compared":["number"],"match":"same","types":{"active":[%q]}}`, signed.Verdict.Home.Query, nodetest.LicenceType)
-	if got := string(must(json.Marshal(r.Home))); got != want || r.Result != verdict.Valid || r.IssuedIn != home || !r.Credential.IsZero() {
+	got := string(must(json.Marshal(r.Home)))
+	if got != want || r.Result != verdict.Valid || r.IssuedIn != home || !r.Credential.IsZero() {
 		s.Errorf("the receipt = %+v with %s, want valid with %s and no digest", r, got, want)
 	}
 	uses := s.http(s.home, "POST", "/v1/credentials/uses", s.store.HoldersToken, fmt.Sprintf(`{"identifier":%q}`, s.id))

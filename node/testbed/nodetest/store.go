@@ -66,7 +66,8 @@ func (s *Store) start(network transport.Network, clusterDir, dialect string, cfg
 		return err
 	}
 	s.subjectKey = key.Digest()
-	if s.HoldersToken, err = access.AddHoldersToken(filepath.Join(clusterDir, "access.yaml"), "store-holders"); err != nil {
+	s.HoldersToken, err = access.AddHoldersToken(filepath.Join(clusterDir, "access.yaml"), "store-holders")
+	if err != nil {
 		return err
 	}
 	dir := filepath.Join(clusterDir, "licences")

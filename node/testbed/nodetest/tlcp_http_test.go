@@ -49,7 +49,8 @@ func TestStoreOverTLCP(t *testing.T) {
 		running.Go(func() { _ = front.Serve(store) })
 		_, _, err := f.Stores[home].Issue(name, number)
 		v.must(err)
-		if a := must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{Province: home, Name: name, Number: number, Purpose: purpose})); a.Outcome != query.Answered {
+		a := must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{Province: home, Name: name, Number: number, Purpose: purpose}))
+		if a.Outcome != query.Answered {
 			t.Errorf("the store's answer = %s %s", a.Outcome, a.Reason)
 		}
 	})

@@ -88,7 +88,8 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 			t.Errorf("the metrics of %s contain %q", n.Name, found)
 		}
 	}
-	if sent := string(v.http(v.counter, "GET", "/metrics", "", "")); !strings.Contains(sent, `"sent",province="440000"`) || strings.Contains(sent, `"sent",province="330000"`) {
+	sent := string(v.http(v.counter, "GET", "/metrics", "", ""))
+	if !strings.Contains(sent, `"sent",province="440000"`) || strings.Contains(sent, `"sent",province="330000"`) {
 		t.Error("want queries to 广东, and none to 浙江, whose codes look alike")
 	}
 	if program != "" {
@@ -186,7 +187,8 @@ func (v visit) otherServices(id string) {
 	request := fmt.Sprintf(`{"data":{"certificateIdentifier":%q,"certificateCopyCause":%q,"authCode":%q}}`, id, purpose, code())
 	var link struct{ Data struct{ Content string } }
 	v.must(json.Unmarshal(v.http(v.counter, "POST", "/license/national/getdownloadurl", v.requester.Token, request), &link))
-	if file := v.http(v.counter, "GET", must(url.Parse(link.Data.Content)).RequestURI(), "", ""); search.For(name).In(file) == nil {
+	file := v.http(v.counter, "GET", must(url.Parse(link.Data.Content)).RequestURI(), "", "")
+	if search.For(name).In(file) == nil {
 		v.Fatalf("the download is %.200q, want the copy", file)
 	}
 	v.http(v.counter, "POST", "/CertShare/queryCertInfo", v.requester.Token, request[:len(request)-3])

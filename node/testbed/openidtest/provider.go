@@ -108,7 +108,8 @@ func (p *Provider) redeem(w http.ResponseWriter, r *http.Request) {
 	defer p.mu.Unlock()
 	request := p.codes[code]
 	delete(p.codes, code)
-	if id, secret, _ := r.BasicAuth(); id != ClientID || secret != ClientSecret || request.Get("code_challenge") != challenge {
+	id, secret, _ := r.BasicAuth()
+	if id != ClientID || secret != ClientSecret || request.Get("code_challenge") != challenge {
 		http.Error(w, "bad request: "+r.Form.Encode(), http.StatusBadRequest)
 		return
 	}

@@ -121,7 +121,8 @@ func (p *Province) publish(ctx context.Context, envelope []byte) error {
 func (p *Province) WaitHead(ctx context.Context) error {
 	for {
 		changed, v := p.Registry.Changed(), p.Registry.View()
-		if own := v.Provinces[Code]; own != nil && own.List != nil && own.Head != nil && own.Head.TrustList.Digest == own.List.Digest &&
+		own := v.Provinces[Code]
+		if own != nil && own.List != nil && own.Head != nil && own.Head.TrustList.Digest == own.List.Digest &&
 			own.Head.Head.Log.Size == own.Log.Size && own.Head.NationalList.Digest == v.National.Digest {
 			return nil
 		}

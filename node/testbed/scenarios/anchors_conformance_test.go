@@ -97,7 +97,8 @@ func findForeign(t *testing.T, dir string, seen map[trust.Digest]bool, root *cer
 		}
 		for _, c := range readPEM(t, path) {
 			algorithm, ok := c.Algorithm()
-			if _, err := certs.NewPool([]*certs.Certificate{root}, nil).Path(c, certs.PathOptions{}, nil); err == nil || seen[c.Digest()] || !ok || algorithm != certs.SM2 {
+			_, err := certs.NewPool([]*certs.Certificate{root}, nil).Path(c, certs.PathOptions{}, nil)
+			if err == nil || seen[c.Digest()] || !ok || algorithm != certs.SM2 {
 				continue
 			}
 			seen[c.Digest()] = true

@@ -100,7 +100,8 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	check(jpeg.Encode(&frame, image.NewGray(image.Rect(0, 0, 64, 64)), nil))
 	post("/v1/verify/frame", "", frame.String())
 	post("/v1/verify/frame", "", "no picture")
-	if warnings := trusttest.Must(n.Client.Node(ctx)).Warnings; !strings.Contains(strings.Join(warnings, "\n"), "audit log cannot be signed") {
+	warnings := trusttest.Must(n.Client.Node(ctx)).Warnings
+	if !strings.Contains(strings.Join(warnings, "\n"), "audit log cannot be signed") {
 		t.Errorf("warnings without the key server = %q", warnings)
 	}
 	keyServer.Restart()

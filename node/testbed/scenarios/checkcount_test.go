@@ -64,7 +64,8 @@ func TestChecksOfOneRevocation(t *testing.T) {
 			{"three nodes to one, signed by the operator", p.hospital, leader, []work{{6, 2, 9, 2, 2}}},
 			{"one node to three, received by the leader or by a follower", p.bureau, p.there, []work{{6, 2, 7, 2, 4}, {6, 2, 8, 3, 5}}},
 		} {
-			if got := countRevocation(t, ctx, p, test.authority, test.through); !slices.ContainsFunc(test.want, got.matches) {
+			got := countRevocation(t, ctx, p, test.authority, test.through)
+			if !slices.ContainsFunc(test.want, got.matches) {
 				t.Errorf("%s: work = %+v, want one of %+v", test.name, got, test.want)
 			}
 		}
@@ -96,7 +97,8 @@ func countRevocation(t *testing.T, ctx context.Context, p *pair, a *trusttest.Au
 		if sm3.Sum([]byte(document)) == receipt.Digest {
 			w.batchParses, w.batchSignatures = n[probe.Parse], n[probe.Signature]
 		}
-		if h, err := head.ReadPayload([]byte(document)); err == nil && h.Province == province && h.Log.Size > receipt.Position && h.Sequence < first {
+		h, err := head.ReadPayload([]byte(document))
+		if err == nil && h.Province == province && h.Log.Size > receipt.Position && h.Sequence < first {
 			first, w.headParses, w.headSignatures, w.successions = h.Sequence, n[probe.Parse], n[probe.Signature], n[probe.Succession]
 		}
 	}

@@ -70,7 +70,8 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			t.Helper()
 			becomes(t, ctx, there, text, verdict.Indeterminate, verdict.StatusInDoubt)
 			now := trust.TimeOf(time.Now())
-			if got := trusttest.Must(there.Client.Status(ctx, home, hex.EncodeToString(handle[:]))).Statuses; len(got) != 1 || got[0].Status != statuslog.StatusInDoubt {
+			got := trusttest.Must(there.Client.Status(ctx, home, hex.EncodeToString(handle[:]))).Statuses
+			if len(got) != 1 || got[0].Status != statuslog.StatusInDoubt {
 				t.Errorf("Status() = %+v, want in doubt", got)
 			}
 			rows := trusttest.Must(client.Feed{Client: there.Client, Token: token, Province: home}.Page(ctx, "", 0)).Changes

@@ -244,7 +244,8 @@ func testTampered(t *testing.T, ctx context.Context, p *pair) {
 	for i := range cose {
 		changed := slices.Clone(cose)
 		changed[i] ^= 1 << (i % 8)
-		if v := judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack(changed)}); v.Result == verdict.Valid {
+		v := judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack(changed)})
+		if v.Result == verdict.Valid {
 			t.Errorf("Verify() with bit %d of byte %d changed = valid, want invalid", i%8, i)
 		}
 	}

@@ -126,7 +126,8 @@ func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
 		id = trusttest.Must(identifier.NewLicence(nodetest.LicenceType, trusttest.AuthorityCode(home, 77), "X1", 1)).Text()
 		trusttest.Must(w.push(w.b, "unlisted", api.Event{Identifier: id, Status: "revoked"}))
 		query := api.Query{Operation: query.Status, Identifier: id, Province: home}
-		if a := trusttest.Must(w.n.Client.Query(w.ctx, w.f.Requesters[home].Token, query)); a.Status == "revoked" || a.Status == "active" {
+		a := trusttest.Must(w.n.Client.Query(w.ctx, w.f.Requesters[home].Token, query))
+		if a.Status == "revoked" || a.Status == "active" {
 			t.Errorf("the status of an identifier that either authority may have issued = %q, want none", a.Status)
 		}
 	})

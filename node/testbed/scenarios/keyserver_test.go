@@ -107,10 +107,11 @@ func examine(ctx context.Context, n *nodetest.Node) *doctor.Report {
 
 func awaitKeyServerWarning(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
 	t.Helper()
-	if err := nodetest.Until(ctx, "the status tells the key server's state", func() (bool, error) {
+	err := nodetest.Until(ctx, "the status tells the key server's state", func() (bool, error) {
 		s, err := n.Client.Node(ctx)
 		return err == nil && slices.Contains(s.Warnings, operate.KeyServerWarning) == want, err
-	}); err != nil {
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	response := trusttest.Must(n.HTTP.Get("http://" + n.API() + "/metrics"))
@@ -175,13 +176,14 @@ func TestLeaderWithoutKeyServerHandsOver(t *testing.T) {
 func awaitHeads(t *testing.T, ctx context.Context, n *nodetest.Node) {
 	t.Helper()
 	seen := map[uint64]bool{}
-	if err := nodetest.Until(ctx, "more heads", func() (bool, error) {
+	err := nodetest.Until(ctx, "more heads", func() (bool, error) {
 		s, _, err := n.ProvinceState(ctx, home)
 		if err == nil {
 			seen[s.Sequence] = true
 		}
 		return len(seen) > 2, err
-	}); err != nil {
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -207,10 +209,11 @@ func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 	for _, h := range keyServers {
 		h.Stop()
 	}
-	if err := nodetest.Until(ctx, "the leader rules out both followers", func() (bool, error) {
+	err := nodetest.Until(ctx, "the leader rules out both followers", func() (bool, error) {
 		log, err := os.ReadFile(leader.ConfigFile + ".log")
 		return bytes.Count(log, []byte("leadership is not handed")) >= 2, err
-	}); err != nil {
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	trusttest.Must(leader.Client.PushBatch(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))

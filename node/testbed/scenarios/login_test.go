@@ -44,7 +44,8 @@ func TestLoginByTLCP(t *testing.T) {
 			}
 		}
 		signIn("unknown-certificate", api.LoginHeader)
-		if err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, pair.Identity().Sign); err != nil {
+		err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, pair.Identity().Sign)
+		if err != nil {
 			t.Fatal(err)
 		}
 		signIn(`"name":"li"`, api.LoginHeader)

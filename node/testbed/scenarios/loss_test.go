@@ -263,7 +263,8 @@ func (l *loss) restore(backup []byte) {
 		if err != nil {
 			l.t.Fatal(err)
 		}
-		if _, err := node.Restore(cfg, bytes.NewReader(backup), repair.RestoreOptions{}, slog.New(slog.DiscardHandler)); err != nil {
+		_, err = node.Restore(cfg, bytes.NewReader(backup), repair.RestoreOptions{}, slog.New(slog.DiscardHandler))
+		if err != nil {
 			l.t.Fatal(err)
 		}
 	}

@@ -100,7 +100,8 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		valid, handle := w.police.Issue()
 		fresh := func(m *nodetest.Node) bool {
 			v, status := w.judge(m, valid), trusttest.Must(m.Client.Status(w.ctx, "310000", hex.EncodeToString(handle[:])))
-			if self := trusttest.Must(m.Client.Addresses(w.ctx)).Self; v.Result != verdict.Valid || v.NotFresh == self.Fresh || status.NotFresh == self.Fresh {
+			self := trusttest.Must(m.Client.Addresses(w.ctx)).Self
+			if v.Result != verdict.Valid || v.NotFresh == self.Fresh || status.NotFresh == self.Fresh {
 				t.Fatalf("%s says %+v, %+v and %+v, want valid and the same freshness in all", m.Name, v, status, self)
 			}
 			return !v.NotFresh
@@ -119,7 +120,8 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		time.Sleep(files.MaxSilence + time.Second)
 		c := trusttest.Must(client.New(client.MirrorPrefix+near.URL()+","+w.node.URL(), client.Config{HTTP: w.HTTP}))
 		defer c.Close()
-		if v, err := c.Verify(w.ctx, verdict.Request{Credential: revoked}); err != nil || v.Result != verdict.Invalid || fresh(near) {
+		v, err := c.Verify(w.ctx, verdict.Request{Credential: revoked})
+		if err != nil || v.Result != verdict.Invalid || fresh(near) {
 			t.Errorf("Verify() = %+v, %v, want invalid from the node, because the mirror is not fresh", v, err)
 		}
 		time.Sleep(files.MaxSilence)

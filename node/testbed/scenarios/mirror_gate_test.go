@@ -64,10 +64,12 @@ func TestRevocationPassesADirectory(t *testing.T) {
 		next, event := trusttest.Must(feed.Page(ctx, "", 0)).Next, trusttest.Event(handle, statuslog.StatusRevoked)
 		trusttest.Must(home.Client.PushBatch(ctx, police.Token, police.NextBatch(event)))
 		becomes(verdict.Invalid)
-		if page, err := feed.Page(ctx, next, 0); err != nil || len(page.Changes) != 1 || page.Changes[0].Subject != event.Subject || page.Reset != "" {
+		page, err := feed.Page(ctx, next, 0)
+		if err != nil || len(page.Changes) != 1 || page.Changes[0].Subject != event.Subject || page.Reset != "" {
 			t.Errorf("Page() = %+v, %v, want the revocation", page, err)
 		}
-		if page, err := feed.Page(ctx, "1.0.99.1.0000000000000001", 0); err != nil || page.Reset == "" || page.Reset == api.ResetStart {
+		page, err = feed.Page(ctx, "1.0.99.1.0000000000000001", 0)
+		if err != nil || page.Reset == "" || page.Reset == api.ResetStart {
 			t.Errorf("Page(a cursor beyond the log) = %+v, %v, want a reset", page, err)
 		}
 		if _, err := folder.Open(inner.DataDir(), folder.Config{Pin: trust.Digest{1}}); err == nil {

@@ -135,7 +135,8 @@ func TestRecoveryNamesAMirrorBeyondThePinnedLog(t *testing.T) {
 		w.NextNational(func(l *national.List) {
 			l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Size: pinned.Size, Root: pinned.Root}
 		})
-		if missed := w.restore(func() error { return w.PublishNational(ctx) }, w.city.Start); !slices.Equal(missed, []string{"city"}) {
+		missed := w.restore(func() error { return w.PublishNational(ctx) }, w.city.Start)
+		if !slices.Equal(missed, []string{"city"}) {
 			t.Errorf("the report names the mirrors %v, want city", missed)
 		}
 		if got := trusttest.Must(w.node.Client.Node(ctx)).Provinces[0].Log.Root; got != pinned.Root {

@@ -131,12 +131,14 @@ func TestChain(t *testing.T) {
 			"POST /v1/status-batches", "POST /v1/national-list", "POST /v1/offline-pack", "GET /v1/authority/batches", "GET /v1/snapshot", "POST /CertShare/x",
 		} {
 			method, path, _ := strings.Cut(request, " ")
-			if got, code := w.problemOf(far, method, path, valid); got != http.StatusMisdirectedRequest || code != api.NodeOnly {
+			got, code := w.problemOf(far, method, path, valid)
+			if got != http.StatusMisdirectedRequest || code != api.NodeOnly {
 				t.Errorf("%s = %d %s, want 421 %s", request, got, code, api.NodeOnly)
 			}
 		}
 		byIdentifier := `{"province": "310000", "identifier": "1.2.156.3005.2.1"}`
-		if got, code := w.problemOf(far, http.MethodPost, "/v1/credentials/status", byIdentifier); code != api.NodeOnly {
+		got, code := w.problemOf(far, http.MethodPost, "/v1/credentials/status", byIdentifier)
+		if code != api.NodeOnly {
 			t.Errorf("a look-up by identifier = %d %s, want %s", got, code, api.NodeOnly)
 		}
 		for _, path := range []string{status, "/v1/national-list", "/v1/credential-types", "/v1/country", "/v1/country/members/310000",
@@ -159,7 +161,8 @@ func TestCutOff(t *testing.T) {
 		w.await(m, revoked, verdict.CredentialRevoked)
 		w.must(errors.Join(w.node.Stop(), m.Stop(), m.Start()))
 		w.must(m.Ready(w.ctx))
-		if a, b := w.judge(m, valid), w.judge(m, revoked); a.Result != verdict.Valid || b.Result != verdict.Invalid {
+		a, b := w.judge(m, valid), w.judge(m, revoked)
+		if a.Result != verdict.Valid || b.Result != verdict.Invalid {
 			t.Errorf("after a restart the verdicts are %s and %s, want valid and invalid", a.Result, b.Result)
 		}
 
@@ -176,7 +179,8 @@ func TestCutOff(t *testing.T) {
 		}
 
 		w.must(errors.Join(m.Stop(), os.RemoveAll(filepath.Join(m.DataDir(), "registry")), m.Start()))
-		if got, code := w.problemOf(m, http.MethodPost, "/v1/verify", valid); got != http.StatusServiceUnavailable || code != "not-ready" || m.Ready(w.ctx) == nil {
+		got, code := w.problemOf(m, http.MethodPost, "/v1/verify", valid)
+		if got != http.StatusServiceUnavailable || code != "not-ready" || m.Ready(w.ctx) == nil {
 			t.Errorf("without data POST /v1/verify = %d %s, want 503 not-ready from a mirror that is not ready", got, code)
 		}
 	})
@@ -213,7 +217,8 @@ func TestWrongClock(t *testing.T) {
 					shift.Store(int64(offset))
 					w.awaitState(m, "the mirror doubts its clock", func(s api.NodeState) bool { return s.Clock != "" })
 					v, err := m.Client.Verify(w.ctx, verdict.Request{Credential: code, AcceptStale: true})
-					if p, ok := errors.AsType[*client.ProblemError](err); !((ok && p.Code == "not-ready") || (err == nil && v.Result == verdict.Indeterminate)) {
+					p, ok := errors.AsType[*client.ProblemError](err)
+					if !((ok && p.Code == "not-ready") || (err == nil && v.Result == verdict.Indeterminate)) {
 						t.Errorf("Verify() = %+v, %v, want indeterminate or not-ready", v, err)
 					}
 					if m.Ready(w.ctx) == nil {

@@ -27,7 +27,8 @@ func TestPinnedListIsAccepted(t *testing.T) {
 		}
 		n, pinned := f.Nodes()[0], f.National().Raw
 		put(n, f.NextNational(nil).Raw)
-		if _, err := node.Check(trusttest.Must(config.Load(n.ConfigFile))); err == nil || !strings.Contains(err.Error(), "nationalPin") {
+		_, err := node.Check(trusttest.Must(config.Load(n.ConfigFile)))
+		if err == nil || !strings.Contains(err.Error(), "nationalPin") {
 			t.Errorf("Check() with another list = %v, want an error about nationalPin", err)
 		}
 		put(n, pinned)

@@ -31,7 +31,8 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			},
 		})
 		n := p.Clusters[0].Nodes[0]
-		if _, err := n.Client.PushPublished(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked))); err != nil {
+		_, err := n.Client.PushPublished(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked)))
+		if err != nil {
 			t.Fatal(err)
 		}
 		read := func(response *http.Response, err error) string {
@@ -68,9 +69,10 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			if strings.HasPrefix(name, "hutong_crl_") && strings.HasSuffix(name, "_seconds") { // absent until a fetch fails; TestSlapd sees them
 				continue
 			}
-			if err := nodetest.Until(ctx, name, func() (bool, error) {
+			err := nodetest.Until(ctx, name, func() (bool, error) {
 				return strings.Contains(read(n.HTTP.Get("http://"+n.API()+"/metrics")), "\n"+name), nil
-			}); err != nil {
+			})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

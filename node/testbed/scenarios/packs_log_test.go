@@ -98,7 +98,8 @@ func TestPacksFollowTheLog(t *testing.T) {
 
 		for chosen, provinces := range map[string]int{`"made up"`: 0, `"made up","` + trade.Code + `"`: 1} {
 			_, raw := download(n, `{"provinces":[{"province":"310000","authorities":[`+chosen+`]}]}`)
-			if s := trusttest.Must(packtest.Open(raw)).Summary(pack.Clock{}); len(s.Provinces) != provinces || strings.Contains(string(raw), "made up") {
+			s := trusttest.Must(packtest.Open(raw)).Summary(pack.Clock{})
+			if len(s.Provinces) != provinces || strings.Contains(string(raw), "made up") {
 				t.Errorf("authorities %s: %+v, want %d provinces and no unlisted authority", chosen, s, provinces)
 			}
 		}

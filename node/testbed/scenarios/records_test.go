@@ -53,17 +53,20 @@ func TestUsesComeHome(t *testing.T) {
 		if uses, err := p.here.Client.Uses(ctx, p.hospital.Token, query); err != nil || len(uses.Uses) != 0 {
 			t.Errorf("another authority sees %+v, %v, want nothing", uses.Uses, err)
 		}
-		if _, err := p.there.Client.Uses(ctx, p.bureau.Token, api.UsesRequest{Province: home, Handle: query.Handle}); err == nil {
+		_, err := p.there.Client.Uses(ctx, p.bureau.Token, api.UsesRequest{Province: home, Handle: query.Handle})
+		if err == nil {
 			t.Error("the other province shows uses of a credential that is not its own")
 		}
 
-		if err := post(ctx, p.here, "/v1/credentials/history", p.hospital.Token, "application/json", fmt.Appendf(nil, `{"credential":%q}`, text)); err != nil {
+		err = post(ctx, p.here, "/v1/credentials/history", p.hospital.Token, "application/json", fmt.Appendf(nil, `{"credential":%q}`, text))
+		if err != nil {
 			t.Fatal(err)
 		}
-		if err := nodetest.Until(ctx, "another authority's look has a record", func() (bool, error) {
+		err = nodetest.Until(ctx, "another authority's look has a record", func() (bool, error) {
 			uses, err := p.here.Client.Uses(ctx, p.police.Token, query)
 			return slices.ContainsFunc(uses.Uses, func(u api.Use) bool { return u.Requester == p.hospital.Code }), err
-		}); err != nil {
+		})
+		if err != nil {
 			t.Error(err)
 		}
 

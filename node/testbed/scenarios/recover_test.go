@@ -51,7 +51,8 @@ func TestRecoveringACluster(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := node.Recover(ctx, cfg, repair.RecoverOptions{Lost: []string{"node-2", "node-3"}}, log); err != nil {
+		_, err = node.Recover(ctx, cfg, repair.RecoverOptions{Lost: []string{"node-2", "node-3"}}, log)
+		if err != nil {
 			t.Fatalf("Recover(a log of %d entries) = %v", found.LastIndex, err)
 		}
 		if err := last.Start(); err != nil {

@@ -333,7 +333,8 @@ func TestBodyThatNeverEnds(t *testing.T) {
 		}
 		defer conn.Close()
 		begun := time.Now()
-		if _, err := io.WriteString(conn, "POST /v1/verify HTTP/1.1\r\nHost: node\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n"); err != nil {
+		_, err = io.WriteString(conn, "POST /v1/verify HTTP/1.1\r\nHost: node\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n")
+		if err != nil {
 			t.Fatal(err)
 		}
 		ended := make(chan error, 1)

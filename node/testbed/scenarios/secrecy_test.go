@@ -176,17 +176,19 @@ func TestStrayCodes(t *testing.T) {
 			}
 			key := f.Provinces[trust.Province(n.Config.Province)].OperatorKey().Public()
 			check := trusttest.Must(server.AuditCheck(trusttest.Must(config.Load(n.ConfigFile)), []*sm2sig.PublicKey{key}))
-			if _, _, err := auditlog.Export(check, []*sm2sig.PrivateKey{reader}, func(r *auditlog.Record) error {
+			_, _, err := auditlog.Export(check, []*sm2sig.PrivateKey{reader}, func(r *auditlog.Record) error {
 				audit += fmt.Sprintln(r.Entry)
 				return nil
-			}); err != nil {
+			})
+			if err != nil {
 				t.Fatal(err)
 			}
 			for path, found := range secrets.InDir(t, n.DataDir()) {
 				t.Errorf("%s contains %q", path, found)
 			}
 		}
-		if found := secrets.In([]byte(audit)); found != nil || !strings.Contains(audit, "purpose:(withheld)") || !strings.Contains(audit, "purpose:办事") {
+		found := secrets.In([]byte(audit))
+		if found != nil || !strings.Contains(audit, "purpose:(withheld)") || !strings.Contains(audit, "purpose:办事") {
 			t.Errorf("the audit logs contain %q, want the purposes without any code:\n%s", found, audit)
 		}
 		if found := secrets.In(trusttest.Must(os.ReadFile(logs.Name()))); found != nil {

@@ -88,7 +88,8 @@ func (m *managed) wantToken(when, token string, works bool, at ...*nodetest.Node
 	m.Helper()
 	for _, n := range at {
 		_, err := n.Client.Settings(m.ctx, token)
-		if p, refused := errors.AsType[*client.ProblemError](err); (works && err != nil) || (!works && (!refused || p.Status != http.StatusUnauthorized)) {
+		p, refused := errors.AsType[*client.ProblemError](err)
+		if (works && err != nil) || (!works && (!refused || p.Status != http.StatusUnauthorized)) {
 			m.Errorf("%s: Settings() at %s = %v, want the token to work: %t", when, n.Name, err, works)
 		}
 	}
@@ -105,7 +106,8 @@ func TestRemovedTokenIsRefusedEverywhere(t *testing.T) {
 	manage(t, 3, func(m *managed) {
 		m.settle()
 		m.must(m.nodes[2].Stop())
-		if out := trusttest.Must(m.nodes[0].Client.RemoveAccess(m.ctx, m.duty, "leaver")); len(out.Removals) != 1 || out.Removals[0].By != "duty" {
+		out := trusttest.Must(m.nodes[0].Client.RemoveAccess(m.ctx, m.duty, "leaver"))
+		if len(out.Removals) != 1 || out.Removals[0].By != "duty" {
 			m.Errorf("RemoveAccess() = %+v, want one removal by duty", out)
 		}
 		m.wantToken("after its removal", m.leaver, false, m.nodes[:2]...)
@@ -181,7 +183,8 @@ func TestRefusedSettings(t *testing.T) {
 				m.Errorf("PublishSettings(%s) = %v, want %s", name, err, test.want)
 			}
 		}
-		if s := trusttest.Must(n.Client.PublishSettings(m.ctx, m.signed(func(*settings.Document) {}))); !s.InForce.Same(before) || !s.Replicated {
+		s := trusttest.Must(n.Client.PublishSettings(m.ctx, m.signed(func(*settings.Document) {})))
+		if !s.InForce.Same(before) || !s.Replicated {
 			m.Errorf("PublishSettings(the same document) = %+v, want %+v, replicated", s, before)
 		}
 		authority := trusttest.Must(n.AddToken(access.Principal{Name: "police", Authority: trusttest.AuthorityCode(home, 1)}))
@@ -212,7 +215,8 @@ func TestSharedSettingsApplyOrWait(t *testing.T) {
 		n.Config.API.MachineTokensOnly, n.Config.Records.Off = true, true
 		m.must(n.PublishSettings())
 		m.wantToken("with machineTokensOnly", m.duty, false, m.nodes...)
-		if got := m.state(n).Waiting("node-1"); len(got) != 2 || !slices.Equal(m.state(other).InForce.Restart, []string{"records.off"}) {
+		got := m.state(n).Waiting("node-1")
+		if len(got) != 2 || !slices.Equal(m.state(other).InForce.Restart, []string{"records.off"}) {
 			m.Errorf("Waiting() = %q, want records.off at both nodes", got)
 		}
 		m.must(other.Stop(), other.Start())

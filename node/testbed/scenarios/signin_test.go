@@ -76,7 +76,8 @@ func TestSessionAtEveryNode(t *testing.T) {
 			return body
 		}
 		var state api.SessionState
-		if err := json.Unmarshal(post(nodes[0], "/v1/session", http.StatusOK), &state); err != nil || state.User == nil {
+		err := json.Unmarshal(post(nodes[0], "/v1/session", http.StatusOK), &state)
+		if err != nil || state.User == nil {
 			t.Fatalf("signing in: %+v, %v", state, err)
 		}
 		header = http.Header{api.SessionHeader: {state.User.ID}}
@@ -100,7 +101,7 @@ func TestSessionAtEveryNode(t *testing.T) {
 		if err := errors.Join(os.Remove(missed), nodes[1].Start()); err != nil {
 			t.Fatal(err)
 		}
-		err := localnet.Retry(ctx, "the sign-outs of the other node", time.Minute, func(context.Context) error {
+		err = localnet.Retry(ctx, "the sign-outs of the other node", time.Minute, func(context.Context) error {
 			_, err := os.Stat(missed)
 			return err
 		})

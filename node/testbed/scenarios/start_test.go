@@ -91,7 +91,8 @@ func TestStartRefused(t *testing.T) {
 			case !strings.Contains(err.Error(), test.says):
 				t.Errorf("Start() = %v, want a text with %q", err, test.says)
 			}
-			if text := err.Error(); strings.Contains(text, nodetest.Passphrase+"\n") || strings.Contains(text, "PRIVATE KEY-----") {
+			text := err.Error()
+			if strings.Contains(text, nodetest.Passphrase+"\n") || strings.Contains(text, "PRIVATE KEY-----") {
 				t.Errorf("Start() = %v, which tells a secret", err)
 			}
 		})
@@ -120,7 +121,8 @@ func foreignData(t *testing.T, other *config.Config) string {
 	}
 	for _, e := range entries {
 		if e.Type().IsRegular() {
-			if err := os.WriteFile(filepath.Join(dir, e.Name()), []byte(read(t, filepath.Join(other.DataDir, e.Name()))), 0o600); err != nil {
+			err := os.WriteFile(filepath.Join(dir, e.Name()), []byte(read(t, filepath.Join(other.DataDir, e.Name()))), 0o600)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -112,7 +112,8 @@ func TestEncryptingACluster(t *testing.T) {
 			must(os.WriteFile(path, data, 0o600))
 			must(first.Start())
 			must(first.Stop())
-			if _, err := node.Check(trusttest.Must(config.Load(first.ConfigFile))); err == nil || !strings.Contains(err.Error(), path) {
+			_, err := node.Check(trusttest.Must(config.Load(first.ConfigFile)))
+			if err == nil || !strings.Contains(err.Error(), path) {
 				t.Errorf("Check() = %v, want a refusal of %s", err, path)
 			}
 			must(os.Remove(path))
@@ -125,7 +126,8 @@ func TestEncryptingACluster(t *testing.T) {
 		data[len(data)/2] ^= 1
 		must(os.WriteFile(path, data, 0o600))
 		err := first.Start()
-		if stop, ok := errors.AsType[*consensus.StopError](err); !ok || stop.Code != consensus.ExitState || !strings.Contains(err.Error(), path) {
+		stop, ok := errors.AsType[*consensus.StopError](err)
+		if !ok || stop.Code != consensus.ExitState || !strings.Contains(err.Error(), path) {
 			t.Errorf("Start() = %v, want exit code 77 for %s", err, path)
 		}
 	})
@@ -148,11 +150,12 @@ func TestStorageOutlivesTheKeyServer(t *testing.T) {
 	trusttest.Must(n.Client.Snapshot(t.Context(), token, &saved))
 	trusttest.Must(0, n.Stop())
 	before := filesWith(n.DataDir(), "")
-	if err := n.Start(); !errors.Is(err, sm2sig.ErrUnavailable) || !maps.EqualFunc(before, filesWith(n.DataDir(), ""), bytes.Equal) {
+	err := n.Start()
+	if !errors.Is(err, sm2sig.ErrUnavailable) || !maps.EqualFunc(before, filesWith(n.DataDir(), ""), bytes.Equal) {
 		t.Fatalf("Start() = %v, want ErrUnavailable and unchanged files", err)
 	}
 	h.Restart()
-	_, _, err := backup.Inspect(&saved, store.Disk, t.TempDir(), trusttest.Must(node.StorageKeys(&n.Config)))
+	_, _, err = backup.Inspect(&saved, store.Disk, t.TempDir(), trusttest.Must(node.StorageKeys(&n.Config)))
 	if err := errors.Join(err, n.Start()); err != nil {
 		t.Fatal(err)
 	}

@@ -84,10 +84,11 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		until := func(what string, holds func(api.Answer) bool) {
 			t.Helper()
 			var a api.Answer
-			if err := nodetest.Until(ctx, what, func() (_ bool, err error) {
+			err := nodetest.Until(ctx, what, func() (_ bool, err error) {
 				a, err = abroad.Client.Query(ctx, f.Requesters[elsewhere].Token, q)
 				return holds(a), err
-			}); err != nil {
+			})
+			if err != nil {
 				t.Fatalf("%v; the last answer is %s %s %s", err, a.Outcome, a.Reason, a.Status)
 			}
 		}
@@ -160,7 +161,8 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 			a, err := f.Nodes()[1].Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{Operation: query.Info, Identifier: id, Purpose: purpose})
 			return a.Outcome == query.NotFound, err
 		}
-		if err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) { return answered("alone") })); err != nil {
+		err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) { return answered("alone") }))
+		if err != nil {
 			t.Fatal(err)
 		}
 		var group sync.WaitGroup

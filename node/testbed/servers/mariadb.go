@@ -36,14 +36,16 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 	create := exec.CommandContext(ctx, install, append(common, "--skip-test-db", "--auth-root-authentication-method=normal")...)
 	server := exec.Command(program, append(common, "--bind-address=127.0.0.1", fmt.Sprint("--port=", ports[0]), "--socket="+filepath.Join(dir, "socket"),
 		"--character-set-server=utf8mb4", "--default-time-zone=+08:00", "--init-file="+first)...)
-	if err = errors.Join(os.WriteFile(first, []byte(mariaDBUser), 0o644), withoutRoot(dir, create, server)); err == nil {
+	err = errors.Join(os.WriteFile(first, []byte(mariaDBUser), 0o644), withoutRoot(dir, create, server))
+	if err == nil {
 		err = prepare(create)
 	}
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	d := &Database{Port: ports[0], Address: fmt.Sprintf("mysql://hutong:%s@127.0.0.1:%d/hutong", DatabasePassword, ports[0])}
-	if d.DB, err = sql.Open("mysql", fmt.Sprintf("hutong:%s@tcp(127.0.0.1:%d)/hutong?multiStatements=true", DatabasePassword, ports[0])); err != nil {
+	d.DB, err = sql.Open("mysql", fmt.Sprintf("hutong:%s@tcp(127.0.0.1:%d)/hutong?multiStatements=true", DatabasePassword, ports[0]))
+	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	if d.server, err = run(ctx, dir, server, os.Kill, d.DB.PingContext); err != nil {

@@ -34,7 +34,8 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 	create := exec.CommandContext(ctx, initdb, "-D", data, "-U", "hutong", "-E", "UTF8", "--no-locale", "--no-sync", "-A", "scram-sha-256", "--pwfile", password)
 	server := exec.Command(filepath.Join(filepath.Dir(initdb), "postgres"), "-D", data, "-h", "127.0.0.1", "-p", strconv.Itoa(ports[0]), "-k", "",
 		"-F", "-c", "TimeZone=Asia/Shanghai", "-c", "wal_level=minimal", "-c", "max_wal_senders=0")
-	if err = errors.Join(os.WriteFile(password, []byte(DatabasePassword), 0o644), withoutRoot(dir, create, server)); err == nil {
+	err = errors.Join(os.WriteFile(password, []byte(DatabasePassword), 0o644), withoutRoot(dir, create, server))
+	if err == nil {
 		err = prepare(create)
 	}
 	if err != nil {

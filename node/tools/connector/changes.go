@@ -72,7 +72,8 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 			if held != 0 {
 				out.Waiting++
 			}
-			if p := cmp.Or(held, it.problem); p != 0 && (it.event.Kind != statuslog.KindAffirmation || it.settles || held != 0) {
+			p := cmp.Or(held, it.problem)
+			if p != 0 && (it.event.Kind != statuslog.KindAffirmation || it.settles || held != 0) {
 				report(it.row, p)
 			}
 			return nil
@@ -210,7 +211,8 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	if next.DropsEnd(h.entries) { // the node would refuse the whole batch
 		return nil, Malformed
 	}
-	if n := len(h.entries); n > 0 && h.entries[n-1].Ref.Position == math.MaxUint64 && h.entries[n-1].Effective == next.Effective {
+	n := len(h.entries)
+	if n > 0 && h.entries[n-1].Ref.Position == math.MaxUint64 && h.entries[n-1].Effective == next.Effective {
 		return nil, Twice // a batch cannot have both
 	}
 	h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: math.MaxUint64}, Recorded: written, Event: *next})

@@ -132,7 +132,8 @@ func (c *Connector) ReportPath() string {
 // nobody would notice that it has stopped. It also returns an error if the first pass fails, which usually means a wrong setting, and if
 // the source is incomplete. Other failures are logged, and no issuer heartbeat is sent while they last.
 func (c *Connector) Run(ctx context.Context) error {
-	if _, err := c.catchUp(ctx); ctx.Err() != nil {
+	_, err := c.catchUp(ctx)
+	if ctx.Err() != nil {
 		return nil
 	} else if err != nil {
 		return err

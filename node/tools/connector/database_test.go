@@ -130,7 +130,8 @@ func badRows(o *office) {
 	o.once(0, true)
 	o.sql("DELETE FROM $T WHERE n < 0")
 	o.once(0, false)
-	if got, want := must(os.ReadFile(filepath.Join(o.cfg.Dir, connector.DroppedFile))), other.id(2)+",revoked,unconfirmed\n"; string(got) != want {
+	got, want := must(os.ReadFile(filepath.Join(o.cfg.Dir, connector.DroppedFile))), other.id(2)+",revoked,unconfirmed\n"
+	if string(got) != want {
 		o.Errorf("the dropped rows = %q, want %q", got, want)
 	}
 }
@@ -160,7 +161,8 @@ func firstLoad(o *office) {
 	o.database.Query = right
 	o.set("吊销", "n = 0")
 	o.set("暂停", "n = 1")
-	if _, err := o.try(); !errors.Is(err, connector.ErrUnmapped) || !strings.Contains(err.Error(), `"暂停"`) || len(o.events()) > 0 || !o.profile().Overdue {
+	_, err := o.try()
+	if !errors.Is(err, connector.ErrUnmapped) || !strings.Contains(err.Error(), `"暂停"`) || len(o.events()) > 0 || !o.profile().Overdue {
 		o.Fatalf("Pass() with a word that is not mapped = %v, want an error that names it, and nothing sent", err)
 	}
 	o.cfg.Words["暂停"] = statuslog.StatusSuspended
@@ -287,7 +289,8 @@ func badQueries(o *office) {
 	const start = "SELECT id AS identifier, zt AS status FROM $T"
 	fails := func(what, want string) {
 		o.Helper()
-		if _, err := o.try(); err == nil || !strings.Contains(strings.ToLower(err.Error()), want) || strings.Contains(err.Error(), servers.DatabasePassword) {
+		_, err := o.try()
+		if err == nil || !strings.Contains(strings.ToLower(err.Error()), want) || strings.Contains(err.Error(), servers.DatabasePassword) {
 			o.Errorf("Pass() with %s = %v, want an error with %q and no password", what, err, want)
 		}
 	}

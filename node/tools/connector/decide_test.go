@@ -140,7 +140,8 @@ func TestOldListOfChanges(t *testing.T) {
 	suspension := statuslog.Entry{Recorded: dayOne + 20, Event: statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusSuspended, Effective: dayOne}}
 	for written, want := range map[trust.Time]Problem{dayOne + 10: Older, dayOne + 30: 0} {
 		h := history{subject: someKey.subject(), entries: []statuslog.Entry{suspension}}
-		if e, got := decideChange(&row{key: someKey, status: statuslog.StatusValid}, &h, written, dayOne+40); got != want || (e == nil) != (want != 0) {
+		e, got := decideChange(&row{key: someKey, status: statuslog.StatusValid}, &h, written, dayOne+40)
+		if got != want || (e == nil) != (want != 0) {
 			t.Errorf("a list from %s gives %v and the problem %s, want %s", written, e, got, want)
 		}
 	}
@@ -240,7 +241,8 @@ func TestSeveralKeys(t *testing.T) {
 		t.Error("a first event must use the current key, or the oldest if the type has codes")
 	}
 	w, used := s.change(), files.keys[1].Subject(id)
-	if err := cmp.Or(w.putEntry(&statuslog.Entry{Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: used}}), w.commit(false)); err != nil {
+	err := cmp.Or(w.putEntry(&statuslog.Entry{Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: used}}), w.commit(false))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if subject(files) != used || subject(codes) != used {

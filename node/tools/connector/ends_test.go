@@ -237,7 +237,8 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 			add(statuslog.Event{Effective: onDay(10), Expires: onDay(100)}, true)
 		}
 		add(statuslog.Event{Effective: onDay(15), Expires: onDay(c.corrected), Corrects: &statuslog.EventRef{}}, false)
-		if e, _ := v.supplement(&row{key: someKey, status: statuslog.StatusValid, expires: onDay(c.table)}, h, nil, 0, onDay(c.now)); e != nil {
+		e, _ := v.supplement(&row{key: someKey, status: statuslog.StatusValid, expires: onDay(c.table)}, h, nil, 0, onDay(c.now))
+		if e != nil {
 			add(*e, false)
 		}
 		if got := h.state().At(onDay(c.now)).Status; got != statuslog.StatusExpired {

@@ -71,10 +71,11 @@ func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error 
 		})
 	}
 	for _, d := range ranges {
-		if err := emit(func(_ *source.Row, r *row) error {
+		err := emit(func(_ *source.Row, r *row) error {
 			p.nameRange(file, d, &licence, r)
 			return nil
-		}); err != nil {
+		})
+		if err != nil {
 			return err
 		}
 	}

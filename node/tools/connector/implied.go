@@ -156,7 +156,8 @@ func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem
 		return nil, problem
 	}
 	s := h.state()
-	if reaches, _ := reach(r, &h, s); reaches && r.status == statuslog.StatusValid && s.Status == statuslog.StatusValid &&
+	reaches, _ := reach(r, &h, s)
+	if reaches && r.status == statuslog.StatusValid && s.Status == statuslog.StatusValid &&
 		!problem.hidesStatus() && r.links == "" && r.effective <= now.Add(clockSlack) {
 		switch last := h.statedBy(s.LastEnd); {
 		case v.endedByPerson(r, last):

@@ -169,7 +169,8 @@ func ends(o *office) {
 	}
 	want := func(n int, want string) {
 		o.Helper()
-		if got := o.folded(statuslog.KindCredential, o.subject(o.id(n))).Expires; got.IsZero() != (want == "") || (want != "" && got.String() != want) {
+		got := o.folded(statuslog.KindCredential, o.subject(o.id(n))).Expires
+		if got.IsZero() != (want == "") || (want != "" && got.String() != want) {
 			o.Errorf("the end of licence %d = %s, want %q", n, got, want)
 		}
 	}

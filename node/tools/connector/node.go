@@ -120,7 +120,8 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, digest trust.Digest) (err error) {
 	node, token := c.cfg.Node, c.cfg.Token
 	a := &authority{province: province, list: digest, listed: map[string]bool{}}
-	if a.AuthorityProfile, err = ask(ctx, c, func() (api.AuthorityProfile, error) { return node.Profile(ctx, token) }); err != nil {
+	a.AuthorityProfile, err = ask(ctx, c, func() (api.AuthorityProfile, error) { return node.Profile(ctx, token) })
+	if err != nil {
 		return err
 	}
 	raw, err := ask(ctx, c, func() ([]byte, error) {

@@ -65,7 +65,8 @@ func (c *Connector) newOutbox(ctx context.Context) (*outbox, error) {
 	o.stages = map[trust.Digest]state.ProposalStatus{}
 	for _, p := range all {
 		if o.stages[p.ID] = state.ProposalStatus(p.Stage); isOpen(o.stages[p.ID]) && !c.noted[p.ID] { // from before a crash, or from a person
-			if p, err = ask(ctx, c, func() (api.Proposal, error) { return c.cfg.Node.Proposal(ctx, c.cfg.Token, p.ID) }); err == nil {
+			p, err = ask(ctx, c, func() (api.Proposal, error) { return c.cfg.Node.Proposal(ctx, c.cfg.Token, p.ID) })
+			if err == nil {
 				err = c.note(&p)
 			}
 			if err != nil {
@@ -106,7 +107,8 @@ func (c *Connector) note(p *api.Proposal) error {
 // proposed returns what an earlier proposal of the same change means for it, or 0. A rejection holds until the row changes.
 func (o *outbox) proposed(it *item) (p Problem) {
 	o.view.each(tableProposed, keyOf(it.event.Kind, it.event.Subject), func(_, value []byte) {
-		switch stage, rest := o.stages[trust.Digest(value)], value[len(trust.Digest{}):]; {
+		stage, rest := o.stages[trust.Digest(value)], value[len(trust.Digest{}):]
+		switch {
 		case statuslog.Status(rest[0]) != it.event.Status:
 		case isOpen(stage):
 			p = Unapproved

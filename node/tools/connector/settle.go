@@ -115,7 +115,8 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 		held = held || t.Adverse-t.implied > max(rows/2, limits.Adverse) || t.Lifted > limits.Lifted || t.Flawed > min(limits.Flawed, max(rows-1, 0))
 	} else {
 		held = held || s.exceeds(t.Counts, limits, now) || (t.undated && (t.backwards || t.Missing > 0))
-		switch adverse, later := (Counts{Adverse: t.Adverse}), (Counts{Adverse: t.later}); {
+		adverse, later := (Counts{Adverse: t.Adverse}), (Counts{Adverse: t.later})
+		switch {
 		case !held:
 			s.use(t.Counts)
 		case !s.exceeds(adverse, limits, now):

@@ -86,10 +86,11 @@ func changingTable(o *office) {
 	})
 	for sizes, deadline := map[int]bool{}, time.Now().Add(time.Minute); len(sizes) < 50; {
 		rows := 0
-		if _, err := db.Read(ctx, time.Time{}, func(*source.Row) error {
+		_, err := db.Read(ctx, time.Time{}, func(*source.Row) error {
 			rows++
 			return nil
-		}); err != nil || time.Now().After(deadline) {
+		})
+		if err != nil || time.Now().After(deadline) {
 			o.Fatalf("Read() after %d sizes of the table = %v", len(sizes), err)
 		}
 		sizes[rows] = true

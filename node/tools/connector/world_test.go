@@ -101,7 +101,8 @@ func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 	o.sql("CREATE TABLE $T (n int, id varchar(200), zt varchar(20), changed %s); CREATE INDEX i$T ON $T (id)", kind)
 	o.insert(0, n)
 	t.Cleanup(func() {
-		if text := o.log.String(); strings.Contains(text, identifier.Root) || strings.Contains(text, servers.DatabasePassword) {
+		text := o.log.String()
+		if strings.Contains(text, identifier.Root) || strings.Contains(text, servers.DatabasePassword) {
 			t.Errorf("the log has an identifier or the password:\n%s", text)
 		}
 	})
@@ -177,10 +178,11 @@ func (o *office) until(c *connector.Connector, what string, done func(connector.
 	o.Helper()
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
-	if err := nodetest.Until(ctx, what, func() (_ bool, err error) {
+	err := nodetest.Until(ctx, what, func() (_ bool, err error) {
 		out, err = c.Pass(ctx)
 		return err == nil && done(out), err
-	}); err != nil {
+	})
+	if err != nil {
 		o.Fatal(err)
 	}
 	return out

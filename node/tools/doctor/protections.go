@@ -9,7 +9,8 @@ import (
 
 // protections warns of what `hutong province init` provides and this node lacks.
 func (r *Report) protections(cfg *config.Config) {
-	if host, _, _ := net.SplitHostPort(cfg.API.Listen); cfg.API.TLS == nil && cfg.API.TLCP == nil && len(cfg.API.TrustedProxies) == 0 {
+	host, _, _ := net.SplitHostPort(cfg.API.Listen)
+	if cfg.API.TLS == nil && cfg.API.TLCP == nil && len(cfg.API.TrustedProxies) == 0 {
 		r.plainHTTP(host)
 	}
 	if cfg.Mirror != nil { // it keeps only public data unless it was given keys

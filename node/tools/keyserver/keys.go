@@ -125,7 +125,8 @@ func (s *Server) decrypt(f *keyclient.File, by string) (*key, error) {
 		}
 	}
 	if !s.usageLog.Knows(f.ID) {
-		if err := s.usageLog.Append(keylog.Entry{Op: keylog.OpEnrol, By: by, Key: f.ID, Role: f.Role, Origin: &k.Origin}); err != nil {
+		err := s.usageLog.Append(keylog.Entry{Op: keylog.OpEnrol, By: by, Key: f.ID, Role: f.Role, Origin: &k.Origin})
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -109,7 +109,8 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 		t.Error("a remote key was exported")
 	}
 	r := must(h.Client.Report())
-	if k := r.Keys[0]; len(r.Keys) != 4 || k.Uses != 1 || k.Failures != 2 || k.LastUsed == 0 || !k.Origin.Imported || k.Origin.By[0] == '-' || r.UsageLog.Problem != "" {
+	k := r.Keys[0]
+	if len(r.Keys) != 4 || k.Uses != 1 || k.Failures != 2 || k.LastUsed == 0 || !k.Origin.Imported || k.Origin.By[0] == '-' || r.UsageLog.Problem != "" {
 		t.Errorf("Report = %+v, want an imported key with 1 use and 2 failures", r)
 	}
 
@@ -214,10 +215,12 @@ func TestCloneNeedsItsRecordOnceItHasServed(t *testing.T) {
 
 func TestMasterFileOfALaterVersion(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "keyserver.json"), []byte(`{"formatVersion":2,"unknown":1}`), 0o600); err != nil {
+	err := os.WriteFile(filepath.Join(dir, "keyserver.json"), []byte(`{"formatVersion":2,"unknown":1}`), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := keyserver.Open(keyserver.Config{Dir: dir, Passphrase: []byte(keyservertest.Passphrase), Roles: keyclient.AllRoles}); !trust.IsNewer(err) {
+	_, err = keyserver.Open(keyserver.Config{Dir: dir, Passphrase: []byte(keyservertest.Passphrase), Roles: keyclient.AllRoles})
+	if !trust.IsNewer(err) {
 		t.Errorf("Open() = %v, want %s", err, trust.UnsupportedVersion)
 	}
 }

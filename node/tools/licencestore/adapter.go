@@ -31,7 +31,8 @@ func (s answerer) Find(_ context.Context, r adapter.FindRequest) (adapter.Found,
 		return answer, err
 	}
 	for _, l := range found {
-		if record := l.record(); record.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) == query.Same {
+		record := l.record()
+		if record.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) == query.Same {
 			answer.Licences = append(answer.Licences, record)
 		}
 	}
@@ -40,7 +41,8 @@ func (s answerer) Find(_ context.Context, r adapter.FindRequest) (adapter.Found,
 
 // Copy implements adapter.Adapter.
 func (s answerer) Copy(ctx context.Context, r adapter.CopyRequest) (adapter.File, error) {
-	switch a := s.Ask(ctx, query.Query{Operation: query.Copy, Identifier: r.Identifier, Purpose: r.Cause, Format: r.Format, Until: r.Until}); a.Outcome {
+	a := s.Ask(ctx, query.Query{Operation: query.Copy, Identifier: r.Identifier, Purpose: r.Cause, Format: r.Format, Until: r.Until})
+	switch a.Outcome {
 	case query.Answered:
 		return adapter.File{File: a.File}, nil
 	case query.NotProvided:

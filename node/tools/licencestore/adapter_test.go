@@ -88,7 +88,8 @@ func TestAdapterAndItsCheck(t *testing.T) {
 	if _, state := s.codes.spend("old"); state != adapter.Expired {
 		t.Errorf("an old code is %s, want expired", state)
 	}
-	if f, err := node.Copy(t.Context(), adapter.CopyRequest{Use: use, Identifier: id(2), Format: "ofd", Cause: "示例", Until: now() + 3600}); err != nil || len(f.File) == 0 {
+	f, err := node.Copy(t.Context(), adapter.CopyRequest{Use: use, Identifier: id(2), Format: "ofd", Cause: "示例", Until: now() + 3600})
+	if err != nil || len(f.File) == 0 {
 		t.Errorf("Copy = %d bytes, %v, want a file", len(f.File), err)
 	}
 }

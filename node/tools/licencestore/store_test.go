@@ -97,7 +97,8 @@ func TestBothDialects(t *testing.T) {
 			q := c.q
 			q.ID, q.From, q.Authority, q.Type, q.Purpose = query.NewID(), "310000", identifier.USCC(issuer.Code), kind, "示例事项"
 			a := node.Ask(t.Context(), q)
-			if got := strings.TrimSpace(cmp.Or(string(a.Match), string(a.Outcome)) + " " + a.Status); !strings.HasPrefix(got, c.want) {
+			got := strings.TrimSpace(cmp.Or(string(a.Match), string(a.Outcome)) + " " + a.Status)
+			if !strings.HasPrefix(got, c.want) {
 				t.Errorf("%s, query %d (%s) = %s %s, want %s", dialect, i, q.Operation, got, a.Reason, c.want)
 			}
 			if _, err := s.Add(a.File); err == nil {
@@ -150,7 +151,8 @@ func TestChangesSurviveARestart(t *testing.T) {
 			t.Errorf("holder %s has %d licences, want %d", holder, len(found), want)
 		}
 	}
-	if a := (answerer{s, discard}).Ask(t.Context(), query.Query{Operation: query.Copy, Identifier: id(1), Purpose: "事"}); a.Outcome != query.NotProvided {
+	a := (answerer{s, discard}).Ask(t.Context(), query.Query{Operation: query.Copy, Identifier: id(1), Purpose: "事"})
+	if a.Outcome != query.NotProvided {
 		t.Errorf("a copy without the issuer's key = %s, want not-provided", a.Outcome)
 	}
 	if err := errors.Join(s.Close(), os.Remove(filepath.Join(s.dir, keyFile))); err != nil {

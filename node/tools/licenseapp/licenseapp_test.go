@@ -54,7 +54,8 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Query().Get("access_token") != s.token:
 		fail("access_token 已过期")
 	case path == "license/get_license":
-		if message := map[string]string{"good": "", "old": "用证码已过期", "none": "用证码不存在", "other": "系统错误", "a-token": "用证码 a-token 不存在"}[r.URL.Query().Get("auth_code")]; message != "" {
+		message := map[string]string{"good": "", "old": "用证码已过期", "none": "用证码不存在", "other": "系统错误", "a-token": "用证码 a-token 不存在"}[r.URL.Query().Get("auth_code")]
+		if message != "" {
 			fail(message)
 		} else {
 			out["data"] = s.licence
@@ -133,7 +134,8 @@ func TestRecords(t *testing.T) {
 func TestFindByHolder(t *testing.T) {
 	s, a := start(t)
 	for holder, want := range map[query.Holder]int{{Number: number}: 1, {Number: "E1", NumberType: "20"}: 1, {Number: "E1"}: 1, {Number: "E1", NumberType: "111"}: 0, {Number: "9"}: 0} {
-		if found, err := a.Find(t.Context(), adapter.FindRequest{Use: use, Type: kind, Holder: holder}); err != nil || len(found.Licences) != want {
+		found, err := a.Find(t.Context(), adapter.FindRequest{Use: use, Type: kind, Holder: holder})
+		if err != nil || len(found.Licences) != want {
 			t.Errorf("Find(%v) = %v, %v, want %d licences", holder, found, err, want)
 		}
 	}
@@ -146,7 +148,8 @@ func TestFindByHolder(t *testing.T) {
 func TestResolve(t *testing.T) {
 	_, a := start(t)
 	for code, want := range map[string]adapter.State{"gd:good": adapter.Good, "gd:old": adapter.Expired, "gd:none": adapter.Unknown, "good": adapter.Unknown, "gd:other": "", "gd:a-token": adapter.Unknown} {
-		if r, err := a.Resolve(t.Context(), adapter.ResolveRequest{Code: []byte(code)}); r.State != want || (err != nil) != (want == "") {
+		r, err := a.Resolve(t.Context(), adapter.ResolveRequest{Code: []byte(code)})
+		if r.State != want || (err != nil) != (want == "") {
 			t.Errorf("Resolve(%s) = %s, %v, want %q", code, r.State, err, want)
 		}
 	}

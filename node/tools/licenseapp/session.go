@@ -108,7 +108,8 @@ func (a *Adapter) call(ctx context.Context, path string, query url.Values, body 
 			return e, err
 		}
 		query.Set("access_token", token)
-		if e, err = a.send(ctx, path, query, body); err != nil || (!e.unauthorized && !e.mentions("token", "令牌", "登录")) {
+		e, err = a.send(ctx, path, query, body)
+		if err != nil || (!e.unauthorized && !e.mentions("token", "令牌", "登录")) {
 			return e, err
 		}
 	}

@@ -142,7 +142,8 @@ func (x *extractor) add(n ast.Node, parts []string, direct bool, note string) {
 		if !direct && !strings.Contains(key, " ") {
 			continue
 		}
-		if bare := verbs.ReplaceAllString(key, " "); word.MatchString(bare) && !notProse.MatchString(key) && !chinese.MatchString(bare) {
+		bare := verbs.ReplaceAllString(key, " ")
+		if word.MatchString(bare) && !notProse.MatchString(key) && !chinese.MatchString(bare) {
 			at := x.files.Position(n.Pos())
 			x.texts = append(x.texts, text{key, fmt.Sprintf("%s:%d%s", at.Filename, at.Line, note)})
 		}

@@ -69,7 +69,8 @@ func TestTruncated(t *testing.T) {
 	}
 	out.Reset()
 	refused := errors.New("refused")
-	if err := Process(t.Context(), strings.NewReader("a\n"), &out, &echo{admit: func(int) error { return refused }}); err != nil || out.String() != "1 end refused\n" {
+	err := Process(t.Context(), strings.NewReader("a\n"), &out, &echo{admit: func(int) error { return refused }})
+	if err != nil || out.String() != "1 end refused\n" {
 		t.Errorf("Answer without leave = %v, %q", err, out.String())
 	}
 	out.Reset()
@@ -119,7 +120,8 @@ func TestMillion(t *testing.T) {
 	const many = 1_000_000
 	judge := &echo{}
 	out := &consumer{judge: judge}
-	if err := Process(t.Context(), &million{left: many}, out, judge); err != nil || out.lines != many || string(out.last) != fmt.Sprintf("%d 1 false\n", many) {
+	err := Process(t.Context(), &million{left: many}, out, judge)
+	if err != nil || out.lines != many || string(out.last) != fmt.Sprintf("%d 1 false\n", many) {
 		t.Errorf("Answer = %v with %d answers, the last %q, want %d", err, out.lines, out.last, many)
 	}
 	if most := judge.most.Load(); most > (maxChunks+1)*MaxChunkLines {

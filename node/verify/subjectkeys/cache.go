@@ -197,7 +197,8 @@ func (c *Cache) claimDue(view *registry.View) map[trust.Province][]trust.Digest 
 	defer c.mu.Unlock()
 	for digest, codes := range named {
 		for _, code := range codes {
-			if at := (listing{code, digest}); c.held[digest] == nil && !c.busy[code] && time.Since(c.tried[at]) >= backoff {
+			at := (listing{code, digest})
+			if c.held[digest] == nil && !c.busy[code] && time.Since(c.tried[at]) >= backoff {
 				due[code], c.tried[at] = append(due[code], digest), time.Now()
 			}
 		}

@@ -146,12 +146,14 @@ func TestParseValueRejects(t *testing.T) {
 			"a constructed octet string": append([]byte{0x24, 0x80}, content...),
 		} {
 			ber := form == ofdtest.Message && (name == "an indefinite length" || name == "a length not the shortest")
-			if v, err := eseal.ParseValue(der); (err == nil) != ber || (ber && !slices.Contains(v.Defects(), eseal.NotDER)) {
+			v, err := eseal.ParseValue(der)
+			if (err == nil) != ber || (ber && !slices.Contains(v.Defects(), eseal.NotDER)) {
 				t.Errorf("ParseValue(a %s value with %s) = %v, want it accepted with a defect: %v", form, name, err, ber)
 			}
 		}
 		for n := range good {
-			if v, err := eseal.ParseValue(good[:n]); err == nil && verify(v, a.Signer.Certificate, []byte("data")) == nil {
+			v, err := eseal.ParseValue(good[:n])
+			if err == nil && verify(v, a.Signer.Certificate, []byte("data")) == nil {
 				t.Errorf("%d of %d bytes of a %s value verify", n, len(good), form)
 			}
 		}
@@ -306,7 +308,8 @@ func FuzzParseSeal(f *testing.F) {
 		if !bytes.Equal(s.Raw, der) {
 			t.Error("Raw is not the input")
 		}
-		if allowed, known := s.Allows([]byte("no certificate")); allowed && known && len(s.Signers) == 0 && len(s.SignerDigests) == 0 {
+		allowed, known := s.Allows([]byte("no certificate"))
+		if allowed && known && len(s.Signers) == 0 && len(s.SignerDigests) == 0 {
 			t.Error("a seal without signers allows one")
 		}
 		_ = s.VerifyMaker(a.Signer.Certificate)
@@ -372,7 +375,8 @@ func TestMessageIssuerReencoded(t *testing.T) {
 	at := bytes.LastIndex(der, a.Signer.Certificate.RawIssuer)
 	end := at + len(a.Signer.Certificate.RawIssuer)
 	der[at+bytes.LastIndexByte(der[at:end], 0x13)] = 0x0c // its last PrintableString becomes a UTF8String
-	if m, err := eseal.ParseMessage(der); err != nil || !m.IsSigner(a.Signer.Certificate) || m.IsSigner(a.Maker.Certificate) {
+	m, err := eseal.ParseMessage(der)
+	if err != nil || !m.IsSigner(a.Signer.Certificate) || m.IsSigner(a.Maker.Certificate) {
 		t.Errorf("the issuer's name as a UTF8String is another one (%v)", err)
 	}
 	der[end-1]++

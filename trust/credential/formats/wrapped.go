@@ -85,13 +85,14 @@ func IsSharingResponse(text []byte) bool {
 // finds nothing else, because a credential may come with a portrait.
 func inJSON(text string, b *budget.Budget) (string, error) {
 	var found, images []string
-	if err := searchJSON(text, 0, b, func(s string) {
+	err := searchJSON(text, 0, b, func(s string) {
 		if photo.Kind(decodePrefix(s)) != "" {
 			images = appendDistinct(images, s)
 		} else {
 			found = appendDistinct(found, s)
 		}
-	}); errors.Is(err, budget.ErrSpent) {
+	})
+	if errors.Is(err, budget.ErrSpent) {
 		return "", err
 	} else if err != nil {
 		return "", trust.Refuse(trust.Malformed, "the enclosing JSON is damaged or truncated")

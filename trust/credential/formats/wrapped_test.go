@@ -142,7 +142,8 @@ func TestReadWrapped(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := Read(string(picture)+"PK\x05\x06 and so on, as any photo may have it", nil); err != nil || got == nil {
+	got, err := Read(string(picture)+"PK\x05\x06 and so on, as any photo may have it", nil)
+	if err != nil || got == nil {
 		t.Errorf("an image that seems to have an archive in it: Read = %v, %v, want the credential", got, err)
 	}
 	portrait := `{"photo":"` + in64(string(picture)) + `","content":"` + in64(file) + `"}`
@@ -162,7 +163,8 @@ func TestReadWrapped(t *testing.T) {
 		"an e-mail with the same file twice": email(file, archive(t, "a.ofd", file)),
 		"an e-mail with a letter, too":       email(archive(t, "word/document.xml", "x"), file),
 	} {
-		if _, err := readDeclared(text, budget.New(budget.Second, nil)); !errors.Is(err, credential.ErrUnsigned) || !IsFile(text) {
+		_, err := readDeclared(text, budget.New(budget.Second, nil))
+		if !errors.Is(err, credential.ErrUnsigned) || !IsFile(text) {
 			t.Errorf("%s: Read = %v, IsFile = %v, want %v, true", name, err, IsFile(text), credential.ErrUnsigned)
 		}
 	}

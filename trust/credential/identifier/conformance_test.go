@@ -126,7 +126,8 @@ func TestConformanceCreditCodes(t *testing.T) {
 		if u.OrganizationCodeOK() != c.OrgCodeCheckOK || (len(u.Defects()) > 0) != (c.Expect == "valid-flagged") {
 			t.Errorf("%s: organization code right = %v, defects %q, want %v, %s", c.Code, u.OrganizationCodeOK(), u.Defects(), c.OrgCodeCheckOK, c.Expect)
 		}
-		if again, err := identifier.MakeUSCC(c.Code[:2], c.Code[2:8], c.Code[8:16]); c.OrgCodeCheckOK && (err != nil || again != u) {
+		again, err := identifier.MakeUSCC(c.Code[:2], c.Code[2:8], c.Code[8:16])
+		if c.OrgCodeCheckOK && (err != nil || again != u) {
 			t.Errorf("MakeUSCC of the parts of %s = %s, %v", c.Code, again, err)
 		}
 	}

@@ -30,7 +30,8 @@ func TestParseLicenceAccepts(t *testing.T) {
 		if err != nil || l.Text() != s {
 			t.Errorf("ParseLicence(%q) = %q, %v", s, l.Text(), err)
 		}
-		if want := i == len(published)-1; slices.Contains(defects, identifier.IssuerNotUSCC) != want || l.Strict() == want {
+		want := i == len(published)-1
+		if slices.Contains(defects, identifier.IssuerNotUSCC) != want || l.Strict() == want {
 			t.Errorf("ParseLicence(%q) has defects %q and Strict() %v", s, defects, l.Strict())
 		}
 	}

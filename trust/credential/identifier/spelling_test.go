@@ -16,7 +16,8 @@ func TestSpellingsOfOneIdentifier(t *testing.T) {
 		Verbatim + rootless:             whole,
 		Verbatim + "1.2.156.3003.2.a_1": "1.2.156.3003.2.A_1",
 	} {
-		if got, err := Canonical(text), Check(text); got != want || err != nil {
+		got, err := Canonical(text), Check(text)
+		if got != want || err != nil {
 			t.Errorf("Canonical(%q), Check = %q, %v, want %q, nil", text, got, err, want)
 		}
 	}
@@ -28,7 +29,8 @@ func TestOtherTextsAreNoIdentifier(t *testing.T) {
 		"", "JY23101010000002", "4.403E+17", mistyped, Root + "." + mistyped,
 		Verbatim, Verbatim + "Q R", Verbatim + "许可", Verbatim + strings.Repeat("Q", maxLicence+1),
 	} {
-		if err := Check(text); err == nil || !strings.Contains(err.Error(), "want") || (text != "" && strings.Contains(err.Error(), text)) {
+		err := Check(text)
+		if err == nil || !strings.Contains(err.Error(), "want") || (text != "" && strings.Contains(err.Error(), text)) {
 			t.Errorf("Check(%q) = %v, want a refusal that names the form and omits the text", text, err)
 		}
 	}

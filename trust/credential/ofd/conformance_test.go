@@ -258,7 +258,8 @@ func compareReferences(t *testing.T, got *ofd.Signature, want *sampleSignature) 
 		t.Errorf("signature %s: altered %v, want %v", got.ID, got.Altered, want.References.Mismatched)
 	}
 	outcome, _ := got.Step(sealcheck.StepReferences)
-	if intact := len(want.References.Mismatched)+len(want.References.Missing) == 0; intact != (outcome == sealcheck.Passed) {
+	intact := len(want.References.Mismatched)+len(want.References.Missing) == 0
+	if intact != (outcome == sealcheck.Passed) {
 		t.Errorf("signature %s: step references = %v, want passed %v", got.ID, outcome, intact)
 	}
 	uncovered := slices.Concat(got.Uncovered, got.Unshown)
@@ -371,7 +372,8 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 		for i := range r.Signatures {
 			s := &r.Signatures[i]
 			checked++
-			if _, err := certs.NewPool([]*certs.Certificate{root}, nil).Path(s.Signer, certs.PathOptions{}, nil); err == nil || !s.Signer.VerifiesUnder(root) {
+			_, err := certs.NewPool([]*certs.Certificate{root}, nil).Path(s.Signer, certs.PathOptions{}, nil)
+			if err == nil || !s.Signer.VerifiesUnder(root) {
 				t.Errorf("%s, signature %s: Path = %v, want none under a CA without keyCertSign whose key fits", f.File, s.ID, err)
 			}
 		}

@@ -49,7 +49,8 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	for _, d := range p.defects {
 		c.Defects = append(c.Defects, credential.Defect{Code: "ofd", Detail: d})
 	}
-	if m := r.metadata; m != nil && (m.ofLicence() || m.Contradicts() || r.signatures[first].xml.references.covered[m.File]) {
+	m := r.metadata
+	if m != nil && (m.ofLicence() || m.Contradicts() || r.signatures[first].xml.references.covered[m.File]) {
 		if err := m.Describe(c); err != nil {
 			return nil, err
 		}
@@ -88,9 +89,10 @@ func (m *Metadata) Describe(c *credential.Credential) error {
 func (r *contents) issuer() int {
 	usable := func(s *verification) bool { return s.Unusable() == nil }
 	if r.metadata.ofLicence() {
-		if first := slices.IndexFunc(r.signatures, func(s *verification) bool {
+		first := slices.IndexFunc(r.signatures, func(s *verification) bool {
 			return usable(s) && (s.xml.references.covered[r.metadata.File] || s.xml.references.altered[r.metadata.File])
-		}); first >= 0 {
+		})
+		if first >= 0 {
 			return first
 		}
 	}

@@ -40,7 +40,8 @@ func TestEntryFileNotCovered(t *testing.T) {
 			t.Errorf("%s: the metadata is not covered", c.name)
 		}
 		s := &r.Signatures[0]
-		if got, _ := s.Step(sealcheck.StepCoverage); got != c.want || r.Outcome() != c.want || (c.uncovered != "" && !slices.Contains(s.Uncovered, c.uncovered)) {
+		got, _ := s.Step(sealcheck.StepCoverage)
+		if got != c.want || r.Outcome() != c.want || (c.uncovered != "" && !slices.Contains(s.Uncovered, c.uncovered)) {
 			t.Errorf("%s: coverage %v, uncovered %v, outcome %v, want %v with %q", c.name, got, s.Uncovered, r.Outcome(), c.want, c.uncovered)
 		}
 	}

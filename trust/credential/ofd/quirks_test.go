@@ -71,7 +71,8 @@ func TestChecksums(t *testing.T) {
 			t.Errorf("Open with %.30q after each checksum = %v, want it accepted: %v", more, err, want)
 		}
 	}
-	if _, err := ofd.Open(files.With("a", withSum(binary.BigEndian.Uint32([]byte("PK\x03\x04")))).ZipWithChecksums(t), nil); err == nil {
+	_, err = ofd.Open(files.With("a", withSum(binary.BigEndian.Uint32([]byte("PK\x03\x04")))).ZipWithChecksums(t), nil)
+	if err == nil {
 		t.Error("Open passed a checksum that begins an entry")
 	}
 }
@@ -118,7 +119,8 @@ func TestQuirks(t *testing.T) {
 			if !slices.Contains(c.Defects, credential.Defect{Code: "ofd", Detail: h.Reported}) {
 				t.Errorf("defects %+v, want %q", c.Defects, h.Reported)
 			}
-			if row := "| " + h.Name + " |"; !bytes.Contains(page, []byte(row)) || !bytes.Contains(page, []byte("`"+h.Reported+"`")) {
+			row := "| " + h.Name + " |"
+			if !bytes.Contains(page, []byte(row)) || !bytes.Contains(page, []byte("`"+h.Reported+"`")) {
 				t.Errorf("docs/formats/ofd.md has no row %q with `%s`", row, h.Reported)
 			}
 		})

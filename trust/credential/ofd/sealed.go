@@ -34,7 +34,8 @@ func (x sealed) under(c *credential.Credential, issuer int) *credential.Credenti
 	}
 	c = judged[0].AsIssuers(c, "ofd")
 	c.Sealed, c.Seals = &x, sealcheck.Seals(judged...)
-	if again := (credential.Defect{Code: "ofd", Detail: "signed-again"}); r.signedAgain(issuer) && !slices.Contains(c.Defects, again) {
+	again := (credential.Defect{Code: "ofd", Detail: "signed-again"})
+	if r.signedAgain(issuer) && !slices.Contains(c.Defects, again) {
 		c.Defects = append(slices.Clip(c.Defects), again)
 	}
 	if c.Identifier == "" {

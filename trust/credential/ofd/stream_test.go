@@ -140,7 +140,8 @@ func checkStreamed(t *testing.T, file []byte, p *ofd.Package) {
 			data = make([]byte, size)
 			_, _ = io.ReadFull(source, data)
 		}
-		if want, found := p.File("/" + name); (found && !bytes.Equal(data, want)) || (!found && len(data) > 0 && isASCII(name)) {
+		want, found := p.File("/" + name)
+		if (found && !bytes.Equal(data, want)) || (!found && len(data) > 0 && isASCII(name)) {
 			t.Fatalf("a reader that streams finds another %q than Open", name)
 		}
 		rest = rest[len(rest)-source.Len():]

@@ -165,7 +165,8 @@ func TestZipVariants(t *testing.T) {
 			t.Errorf("%s: Open = %v", name, err)
 			continue
 		}
-		if r, err := p.Verify(trusting(a)); err != nil || r.Outcome() != sealcheck.Passed || !slices.Contains(r.Signatures[0].Covered, "/"+attachment) {
+		r, err := p.Verify(trusting(a))
+		if err != nil || r.Outcome() != sealcheck.Passed || !slices.Contains(r.Signatures[0].Covered, "/"+attachment) {
 			t.Errorf("%s: Verify = %+v, %v, want passed with %s covered", name, r, err, attachment)
 		}
 	}

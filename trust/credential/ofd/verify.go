@@ -130,7 +130,8 @@ func checkBases(all []*verification) {
 		for _, base := range all {
 			if base != j && base.ID == j.listed.relative {
 				outcome = base.Outcome()
-				if covering, checked := j.Step(sealcheck.StepCoverage); checked && covering == sealcheck.Passed && j.intact() && base.appendedTo() {
+				covering, checked := j.Step(sealcheck.StepCoverage)
+				if checked && covering == sealcheck.Passed && j.intact() && base.appendedTo() {
 					outcome = sealcheck.Passed
 				}
 			}

@@ -293,7 +293,8 @@ func TestSeveralSignatures(t *testing.T) {
 		}
 		return r, got
 	}
-	if _, got := outcomes(ofdtest.Document().Sign(t, s).Sign(t, s)); !slices.Equal(got, []sealcheck.Outcome{sealcheck.Passed, sealcheck.Passed}) {
+	_, got := outcomes(ofdtest.Document().Sign(t, s).Sign(t, s))
+	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Passed, sealcheck.Passed}) {
 		t.Errorf("two signatures: %v, want both passed", got)
 	}
 	r, got := outcomes(ofdtest.Document().Sign(t, all).Sign(t, s))
@@ -314,7 +315,8 @@ func TestSeveralSignatures(t *testing.T) {
 	}
 	based := s
 	based.Relative = "s1"
-	if _, got = outcomes(ofdtest.Document().Sign(t, s).Sign(t, based)); !slices.Equal(got, []sealcheck.Outcome{sealcheck.Passed, sealcheck.Passed}) {
+	_, got = outcomes(ofdtest.Document().Sign(t, s).Sign(t, based))
+	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Passed, sealcheck.Passed}) {
 		t.Errorf("one that builds on the first: %v, want both passed", got)
 	}
 }
@@ -389,7 +391,8 @@ func TestMetadata(t *testing.T) {
 		{"a wrong check character", []string{"ZZBS", id[:len(id)-1] + "V"}, "11100000000013338W011", "11430000006122244L"},
 		{"the type's name", []string{"ZZBS", id, "CertificateType", "安管人员考核合格证"}, "11100000000013338W011", "11430000006122244L"},
 	} {
-		if m := read(c.pairs...); m == nil || m.TypeCode != c.kind || m.AuthorityCode != c.authority || m.Contradicts() {
+		m := read(c.pairs...)
+		if m == nil || m.TypeCode != c.kind || m.AuthorityCode != c.authority || m.Contradicts() {
 			t.Errorf("%s: metadata = %+v, want type %s of %s", c.what, m, c.kind, c.authority)
 		}
 	}
@@ -416,7 +419,8 @@ func TestMetadata(t *testing.T) {
 		t.Errorf("an expiry 长期 = %+v, want none", m)
 	}
 	side := ofdtest.Document().With("Doc_0/CuslomDatas.xml", []byte(`<CuslomDatas><CuslomData Name="ZZBS">`+id+`</CuslomData></CuslomDatas>`))
-	if m := verify(t, side.Zip(t), sealcheck.Trust{}).Metadata; m == nil || m.File != "/Doc_0/CuslomDatas.xml" || m.Identifier != id {
+	m := verify(t, side.Zip(t), sealcheck.Trust{}).Metadata
+	if m == nil || m.File != "/Doc_0/CuslomDatas.xml" || m.Identifier != id {
 		t.Errorf("metadata in a file of its own, with the misspelt names = %+v", m)
 	}
 	if m := read(); m != nil {

@@ -114,7 +114,8 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 func readZip64End(before []byte, count, size, begin uint64) (at int, count64, size64, begin64 uint64, err error) {
 	locator := before[len(before)-locatorSize:]
 	offset := binary.LittleEndian.Uint64(locator[8:])
-	if room := uint64(len(before) - locatorSize); room < zip64EndSize || offset > room-zip64EndSize || u32(locator[4:]) != 0 {
+	room := uint64(len(before) - locatorSize)
+	if room < zip64EndSize || offset > room-zip64EndSize || u32(locator[4:]) != 0 {
 		return 0, 0, 0, 0, malformed("damaged zip64 end record")
 	}
 	at = int(offset)

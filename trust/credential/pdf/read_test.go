@@ -61,7 +61,8 @@ func TestReadFindsTheSignature(t *testing.T) {
 			}
 			from, to := pdftest.Gap(file)
 			own := credential.Range{Digest: sm3.Sum(file[:from], file[to:]), End: len(file)}
-			if _, intact := c.Sealed.Parties(nil); !intact || c.File.Own != own.Digest || c.File.Sealed != len(file) || !slices.Contains(c.File.Ranges, own) {
+			_, intact := c.Sealed.Parties(nil)
+			if !intact || c.File.Own != own.Digest || c.File.Sealed != len(file) || !slices.Contains(c.File.Ranges, own) {
 				t.Errorf("%s, layout %d: intact %v, %+v, want the whole file sealed", name, layout, intact, c.File)
 			}
 		}

@@ -16,7 +16,8 @@ func TestCanceled(t *testing.T) {
 	ended := make(chan struct{})
 	close(ended)
 	for name, data := range map[string][]byte{"PNG": asPNG(t, code(t, text, 4)), "JPEG": asJPEG(t, code(t, text, 4), 80)} {
-		if got, err := Read(data, nil, budget.New(budget.Second, ended)); got != "" || !errors.Is(err, budget.ErrEnded) {
+		got, err := Read(data, nil, budget.New(budget.Second, ended))
+		if got != "" || !errors.Is(err, budget.ErrEnded) {
 			t.Errorf("%s: Read = %q, %v, want %v", name, got, err, budget.ErrEnded)
 		}
 	}
@@ -49,7 +50,8 @@ func TestFrameWithoutCodeIsCheap(t *testing.T) {
 		{"a desk of 3 megapixels, which is decoded only at half size", canvas(2000, 1500, nil), 2000 * 1500 * budget.Pixel},
 	} {
 		b := budget.New(budget.Second, nil)
-		if _, err := Read(asJPEG(t, c.img, 80), nil, b); !errors.Is(err, credential.ErrNoCode) || budget.Second-b.Left() > c.most {
+		_, err := Read(asJPEG(t, c.img, 80), nil, b)
+		if !errors.Is(err, credential.ErrNoCode) || budget.Second-b.Left() > c.most {
 			t.Errorf("%s: Read = %v after %d ns of work, want no code after at most %d", c.name, err, budget.Second-b.Left(), c.most)
 		}
 	}

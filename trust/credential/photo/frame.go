@@ -85,7 +85,8 @@ func (p *plane) legs(corners []corner) [][]leg {
 				continue
 			}
 			direction := line * complex(1/distance, 0)
-			if from, to := p.pitch(a, direction), p.pitch(b, direction); from > 0 && to > 0 {
+			from, to := p.pitch(a, direction), p.pitch(b, direction)
+			if from > 0 && to > 0 {
 				modules := distance / math.Sqrt(from*to)
 				blocked := slices.ContainsFunc(p.corners, func(c corner) bool { return c.blocks(a, b, direction) })
 				legs[i][j] = leg{modules, math.Sqrt(from / to), cmplx.Log(line), blocked}

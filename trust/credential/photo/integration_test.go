@@ -93,7 +93,8 @@ func TestSimulatedPhotos(t *testing.T) {
 			if err := os.WriteFile(path, file, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if out := trusttest.Must(exec.Command(zxing, "-format", "QRCode", "-1", path).Output()); bytes.Contains(out, []byte(text)) {
+			out := trusttest.Must(exec.Command(zxing, "-format", "QRCode", "-1", path).Output())
+			if bytes.Contains(out, []byte(text)) {
 				theirs++
 			}
 		}

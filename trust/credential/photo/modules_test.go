@@ -54,7 +54,8 @@ func TestDeclaredCharacterSets(t *testing.T) {
 			t.Fatal(err)
 		}
 		mirrored := func(x, y int) bool { return c.Black(y, x) }
-		if got, other := decodeModules(c.Size, c.Black), decodeModules(c.Size, mirrored); got != row.want || other != row.want {
+		got, other := decodeModules(c.Size, c.Black), decodeModules(c.Size, mirrored)
+		if got != row.want || other != row.want {
 			t.Errorf("%s: decodeModules = %+q, mirrored %+q, want %+q", name, got, other, row.want)
 		}
 	}

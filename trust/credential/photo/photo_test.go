@@ -182,7 +182,8 @@ func asWebP(t testing.TB, p image.Image) []byte {
 func TestReadScans(t *testing.T) {
 	long := "HT1:" + strings.Repeat("6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N", 8)
 	for _, degrees := range []float64{1.3, 2.5, 4, -5} {
-		if got, err := Read(asJPEG(t, scanned(code(t, long, 8), degrees), 75), nil, budget.New(budget.Second, nil)); err != nil || got != long {
+		got, err := Read(asJPEG(t, scanned(code(t, long, 8), degrees), 75), nil, budget.New(budget.Second, nil))
+		if err != nil || got != long {
 			t.Errorf("skewed by %v degrees: Read = %q, %v", degrees, got, err)
 		}
 	}

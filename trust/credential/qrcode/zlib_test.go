@@ -161,7 +161,8 @@ func TestScratchReuse(t *testing.T) {
 	for i, packed := range [][]byte{nil, good[:1], good, good[:len(good)-3], good, {0x78, 0x9C, 0xFF}, good, appendStored(nil, data)} {
 		r.compressed = append(r.compressed[:0], packed...)
 		got, err := r.inflate()
-		if wantOK := len(packed) == len(good) || len(packed) > len(data); (err == nil) != wantOK || (wantOK && !bytes.Equal(got, data)) {
+		wantOK := len(packed) == len(good) || len(packed) > len(data)
+		if (err == nil) != wantOK || (wantOK && !bytes.Equal(got, data)) {
 			t.Errorf("inflating stream %d = %d bytes, %v, want ok = %v", i, len(got), err, wantOK)
 		}
 	}

@@ -113,7 +113,8 @@ func TestOpenSSLSigns(t *testing.T) {
 		value := w.run("cms -sign -binary -outform DER " + options)
 		checkShape(t, options, value, want)
 		s := read(t, value, document)
-		if got := s.Credential("PDF").Algorithm; s.Unusable() != nil || (certs.Algorithm(got).Family() == certs.RS256) != (want == sealcheck.Passed) {
+		got := s.Credential("PDF").Algorithm
+		if s.Unusable() != nil || (certs.Algorithm(got).Family() == certs.RS256) != (want == sealcheck.Passed) {
 			t.Errorf("%s: algorithm %s, unusable: %v", options, got, s.Unusable())
 		}
 		if got := outcome(s, sealcheck.Trust{}); got != sealcheck.Unknown {

@@ -74,7 +74,8 @@ func TestECKeysSignNoCredentials(t *testing.T) {
 		}
 		size := curve.Params().BitSize / 8
 		raw := append(r.FillBytes(make([]byte, size)), s.FillBytes(make([]byte, size))...)
-		if _, ok := c.Algorithm(); ok || c.Verify(certs.SM2, message, raw) || c.Verify(certs.RS256, message, raw) || c.Verify("", message, raw) {
+		_, ok := c.Algorithm()
+		if ok || c.Verify(certs.SM2, message, raw) || c.Verify(certs.RS256, message, raw) || c.Verify("", message, raw) {
 			t.Errorf("a %s key verifies a credential", c.KeyName())
 		}
 		if err := c.CanSign(certs.SignDocuments); !errors.Is(err, certs.ErrKeyAlgorithm) {
@@ -153,7 +154,8 @@ func TestChainsOfECKeys(t *testing.T) {
 		name := curve.Params().Name
 		root := newStandard(t, "Root "+name, ecKey(t, curve), nil, nil)
 		leaf := newStandard(t, "Leaf", ecKey(t, elliptic.P256()), root, nil)
-		if path, err := pathTo(leaf.Certificate, nil, []*certs.Certificate{root.Certificate}); err != nil || len(path) != 2 {
+		path, err := pathTo(leaf.Certificate, nil, []*certs.Certificate{root.Certificate})
+		if err != nil || len(path) != 2 {
 			t.Errorf("Path under %s = %d certificates, %v", name, len(path), err)
 		}
 		same := newStandard(t, "Root "+name, ecKey(t, curve), nil, nil)

@@ -71,7 +71,8 @@ func TestPathWithCache(t *testing.T) {
 	leaf := sub.issue(t, leafTemplate("Leaf"))
 	var k certs.SignatureCache
 	for range 2 {
-		if path, err := k.Pool(list(root), list(sub)).Path(leaf.Certificate, certs.PathOptions{}, nil); err != nil || !slices.Equal(path, list(leaf, sub, root)) {
+		path, err := k.Pool(list(root), list(sub)).Path(leaf.Certificate, certs.PathOptions{}, nil)
+		if err != nil || !slices.Equal(path, list(leaf, sub, root)) {
 			t.Fatalf("Path = %d certificates, %v, want 3", len(path), err)
 		}
 		if _, err := k.Pool(list(other), list(sub)).Path(leaf.Certificate, certs.PathOptions{}, nil); err == nil {

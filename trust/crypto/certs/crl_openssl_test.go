@@ -124,14 +124,16 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if err := crl.CheckSignatureFrom(ca); !errors.Is(err, certs.ErrSignature) || !strings.Contains(err.Error(), userID) {
+				err = crl.CheckSignatureFrom(ca)
+				if !errors.Is(err, certs.ErrSignature) || !strings.Contains(err.Error(), userID) {
 					t.Errorf("signed without a user id: CheckSignatureFrom = %v, want ErrSignature and how the CA has to sign", err)
 				}
 			}
 			if delta, err := makeCRL("-crlexts", "delta"); err != nil || !delta.Delta || crl.Delta {
 				t.Errorf("ParseCRL(a delta CRL) = %v, want that only it is a delta", err)
 			}
-			if _, err := makeCRL("-crlexts", "indirect"); err == nil || !strings.Contains(err.Error(), "an indirect CRL") {
+			_, err = makeCRL("-crlexts", "indirect")
+			if err == nil || !strings.Contains(err.Error(), "an indirect CRL") {
 				t.Errorf("ParseCRL(an indirect CRL) = %v, want it rejected as such", err)
 			}
 		})

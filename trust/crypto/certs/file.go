@@ -29,7 +29,8 @@ func fileContent(data []byte) ([]byte, fileForm) {
 	case bytes.Contains(text, []byte("-----BEGIN ")):
 		return text, formPEM
 	}
-	if der, err := base64.StdEncoding.DecodeString(string(bytes.Join(bytes.Fields(text), nil))); err == nil && len(der) > 1 && der[0] == 0x30 {
+	der, err := base64.StdEncoding.DecodeString(string(bytes.Join(bytes.Fields(text), nil)))
+	if err == nil && len(der) > 1 && der[0] == 0x30 {
 		return der, formDER
 	}
 	return data, formUnknown

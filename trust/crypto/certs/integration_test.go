@@ -65,7 +65,8 @@ func TestOpenSSLAcceptsTheChain(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name string, c authority) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}), 0o600); err != nil {
+		err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw}), 0o600)
+		if err != nil {
 			t.Fatal(err)
 		}
 		return path

@@ -166,11 +166,13 @@ func TestMakingRejects(t *testing.T) {
 		"other key":             {leafTemplate("Leaf"), authority{root.Certificate, key}},
 		"CA below path length":  {caTemplate("Sub", 0), root},
 	} {
-		if _, err := certs.Issue(rand.Reader, c.template, key.Public(), c.issuer.Certificate, c.issuer.key); err == nil {
+		_, err := certs.Issue(rand.Reader, c.template, key.Public(), c.issuer.Certificate, c.issuer.key)
+		if err == nil {
 			t.Errorf("Issue with %s succeeded, want an error", name)
 		}
 	}
-	if c := parse(t, mustIssue(t, root, with(func(t *certs.Template) { t.Serial = []byte{0x80, 1} }))); c.SerialText != "8001" ||
+	c := parse(t, mustIssue(t, root, with(func(t *certs.Template) { t.Serial = []byte{0x80, 1} })))
+	if c.SerialText != "8001" ||
 		string(c.SerialDER) != "\x02\x03\x00\x80\x01" {
 		t.Errorf("serial 8001 reads as %s, % x", c.SerialText, c.SerialDER)
 	}

@@ -30,7 +30,8 @@ func TestOwnerName(t *testing.T) {
 		}
 		made := craftedFrom(root, root.key)
 		made.subject = sequence(parts...)
-		if c := parse(t, made.sign(t, root.key)); c.OwnerName() != want || c.DisplayName() != cmp.Or(want, c.SubjectText) {
+		c := parse(t, made.sign(t, root.key))
+		if c.OwnerName() != want || c.DisplayName() != cmp.Or(want, c.SubjectText) {
 			t.Errorf("OwnerName of %s = %q, displayed as %q, want %q", subject, c.OwnerName(), c.DisplayName(), want)
 		}
 	}

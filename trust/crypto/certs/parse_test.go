@@ -183,7 +183,8 @@ func TestParseTolerates(t *testing.T) {
 		if err := got.CheckConformity(); err != nil && strings.HasPrefix(c.defect, "non-conforming") {
 			defects = append(defects, err.Error())
 		}
-		if has := strings.Contains(strings.Join(defects, "; "), c.defect); !has || (c.defect == "" && len(defects) > 0) {
+		has := strings.Contains(strings.Join(defects, "; "), c.defect)
+		if !has || (c.defect == "" && len(defects) > 0) {
 			t.Errorf("%s: defects = %q, want %q", name, defects, c.defect)
 		}
 		if err := got.CanSign(certs.SignDocuments); !errors.Is(err, c.signing) {
@@ -315,7 +316,8 @@ func TestParsePEM(t *testing.T) {
 			t.Errorf("ParsePEM(%s) = %d certificates, %v", name, len(all), err)
 		}
 	}
-	if all, err := certs.ParsePEM([]byte(one + "text\n" + two)); err != nil || len(all) != 2 || all[1].Digest() != b.Digest() {
+	all, err := certs.ParsePEM([]byte(one + "text\n" + two))
+	if err != nil || len(all) != 2 || all[1].Digest() != b.Digest() {
 		t.Errorf("ParsePEM of two = %d certificates, %v", len(all), err)
 	}
 	for name, file := range map[string]string{

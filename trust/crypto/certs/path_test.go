@@ -122,7 +122,8 @@ func TestPathAmongNamesakes(t *testing.T) {
 		namesakes = append(namesakes, last.Certificate)
 	}
 	leaf := last.issueAnyway(t, "Leaf without key identifiers")
-	if path, err := pathTo(leaf.Certificate, namesakes, list(root)); err != nil || !slices.Equal(path, list(leaf, last, root)) {
+	path, err := pathTo(leaf.Certificate, namesakes, list(root))
+	if err != nil || !slices.Equal(path, list(leaf, last, root)) {
 		t.Errorf("Path among 100 namesakes = %d certificates, %v", len(path), err)
 	}
 	stranger := newRoot(t, caTemplate("Root", -1))

@@ -42,7 +42,8 @@ func pointsExtension(points [][]byte) (value []byte) {
 
 func TestCRLAddresses(t *testing.T) {
 	for i, c := range pointCases {
-		if got := (&Certificate{RawIssuer: country, crlPoints: pointsExtension(c.points)}).CRLAddresses(); !slices.Equal(got, c.want) {
+		got := (&Certificate{RawIssuer: country, crlPoints: pointsExtension(c.points)}).CRLAddresses()
+		if !slices.Equal(got, c.want) {
 			t.Errorf("case %d: CRLAddresses() = %q, want %q", i, got, c.want)
 		}
 	}

@@ -37,7 +37,8 @@ func TestPathAtAMoment(t *testing.T) {
 		}
 	}
 	between := begin.Add(time365(5) + 100*day) // neither of the CA's certificates
-	if _, err := pool.Path(leaf.Certificate, certs.PathOptions{At: between}, nil); !errors.Is(err, certs.ErrNotInForce) {
+	_, err := pool.Path(leaf.Certificate, certs.PathOptions{At: between}, nil)
+	if !errors.Is(err, certs.ErrNotInForce) {
 		t.Errorf("between two certificates of the CA Path = %v, want ErrNotInForce", err)
 	}
 }
@@ -105,10 +106,12 @@ func TestLinks(t *testing.T) {
 	}
 	second := certs.NewPool(list(root), list(sub))
 	second.AddLinks(links)
-	if path, err := second.Path(leaf.Certificate, certs.PathOptions{}, budget.New(0, nil)); err != nil || len(path) != 3 {
+	path, err := second.Path(leaf.Certificate, certs.PathOptions{}, budget.New(0, nil))
+	if err != nil || len(path) != 3 {
 		t.Errorf("with links Path = %d certificates, %v, want 3 for nothing", len(path), err)
 	}
-	if _, err := second.Path(other.Certificate, certs.PathOptions{}, budget.New(0, nil)); !errors.Is(err, budget.ErrSpent) {
+	_, err = second.Path(other.Certificate, certs.PathOptions{}, budget.New(0, nil))
+	if !errors.Is(err, budget.ErrSpent) {
 		t.Errorf("without a link Path = %v, want ErrSpent", err)
 	}
 	second.Freeze()
@@ -130,7 +133,8 @@ func TestManyRenewals(t *testing.T) {
 	}
 	pool, work := certs.NewPool(list(newRoot(t, caTemplate("Same", -1))), many), budget.New(2*300*(budget.Signature+budget.Element), nil)
 	for _, c := range many {
-		if _, err := pool.Path(c, certs.PathOptions{FirstIsCertificateIssuer: true}, work); !errors.Is(err, certs.ErrNoPath) {
+		_, err := pool.Path(c, certs.PathOptions{FirstIsCertificateIssuer: true}, work)
+		if !errors.Is(err, certs.ErrNoPath) {
 			t.Fatalf("Path = %v, want ErrNoPath within two signatures a certificate", err)
 		}
 	}

@@ -164,7 +164,8 @@ func checkEncryption(der []byte) error {
 		return fmt.Errorf("the key file uses the unsupported algorithm %s", cipher.Algorithm)
 	}
 	var iv []byte
-	if _, err := asn1.Unmarshal(cipher.Parameters.FullBytes, &iv); err != nil || len(iv) != block || len(info.Data) == 0 || len(info.Data)%block != 0 {
+	_, err := asn1.Unmarshal(cipher.Parameters.FullBytes, &iv)
+	if err != nil || len(iv) != block || len(info.Data) == 0 || len(info.Data)%block != 0 {
 		return ErrPassphrase // the library assumes whole blocks
 	}
 	return nil

@@ -50,7 +50,8 @@ func TestKeyFileByGmSSLsRules(t *testing.T) {
 	if want := encrypt(Rounds, salt, iv); !bytes.Equal(block.Bytes, want) {
 		t.Errorf("EncryptPEMForGmSSL() = %x, want %x", block.Bytes, want)
 	}
-	if got, err := DecryptPEM(pemOf(encryptedType, encrypt(65536, salt, iv)), passphrase); err != nil || !got.key.Equal(k.key) {
+	got, err := DecryptPEM(pemOf(encryptedType, encrypt(65536, salt, iv)), passphrase)
+	if err != nil || !got.key.Equal(k.key) {
 		t.Errorf("DecryptPEM(a file as `gmssl sm2keygen` writes it) = %v, %v, want %v", got, err, k)
 	}
 }

@@ -95,7 +95,8 @@ func TestGenerate(t *testing.T) {
 	if _, err := Generate(brokenReader{}); err == nil {
 		t.Error("Generate without randomness = no error, want one")
 	}
-	if a, b := generate(t), generate(t); a.Public().Equal(b.Public()) {
+	a, b := generate(t), generate(t)
+	if a.Public().Equal(b.Public()) {
 		t.Error("two generated keys are equal")
 	}
 }

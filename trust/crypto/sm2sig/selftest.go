@@ -75,7 +75,8 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 	outcomes := make([]fixedbase.Outcome, len(checks))
 	fixedbase.VerifyBatch(checks, outcomes)
 	for i := range checks {
-		if got := checks[i].Table.Verify(&checks[i].Digest, &checks[i].Signature); got != want[i] || outcomes[i] != want[i] {
+		got := checks[i].Table.Verify(&checks[i].Digest, &checks[i].Signature)
+		if got != want[i] || outcomes[i] != want[i] {
 			return fmt.Errorf("running the self-test: %w: signature %d gave %d alone and %d in a batch, want %d", ErrSelfTest, i, got, outcomes[i], want[i])
 		}
 	}

@@ -92,7 +92,8 @@ func TestAccept(t *testing.T) {
 	if renewed.known.Load().table.Load() != kept {
 		t.Error("a key that stayed did not keep its table")
 	}
-	if got, want := tables.Stats(), (TablesStats{Known: 3, Tables: 3, Bytes: 3 * TableSize, Budget: 3*TableSize + 1}); got != want {
+	got, want := tables.Stats(), (TablesStats{Known: 3, Tables: 3, Bytes: 3 * TableSize, Budget: 3*TableSize + 1})
+	if got != want {
 		t.Errorf("Stats = %+v, want %+v", got, want)
 	}
 	tables.SetKeys(nil)

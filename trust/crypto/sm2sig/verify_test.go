@@ -85,7 +85,8 @@ func TestSignAndVerify(t *testing.T) {
 			t.Errorf("signature of %d bytes verifies under another key", len(message))
 		}
 		// A signer that treats the message as a digest would sign only its first 32 bytes.
-		if longer := append(bytes.Clone(message), 'x'); k.Public().Verify(longer, der) || k.Public().VerifyRaw(longer, rs) {
+		longer := append(bytes.Clone(message), 'x')
+		if k.Public().Verify(longer, der) || k.Public().VerifyRaw(longer, rs) {
 			t.Errorf("signature of %d bytes verifies for a longer message", len(message))
 		}
 		if k.Public().VerifyRaw(message, der) || k.Public().Verify(message, rs) {

@@ -174,7 +174,8 @@ func hexByte(s string) (byte, bool) {
 func escape(s string) string {
 	var b strings.Builder
 	for i := range len(s) {
-		if _, escaped := hexByte(s[i+1:]); (s[i] == '%' && escaped) || strings.IndexByte(characters.Alphanumeric+"/?:@!$&'()*+,;=-._~", s[i]) >= 0 {
+		_, escaped := hexByte(s[i+1:])
+		if (s[i] == '%' && escaped) || strings.IndexByte(characters.Alphanumeric+"/?:@!$&'()*+,;=-._~", s[i]) >= 0 {
 			b.WriteByte(s[i])
 		} else {
 			fmt.Fprintf(&b, "%%%02X", s[i])

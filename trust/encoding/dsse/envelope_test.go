@@ -105,7 +105,8 @@ func TestMarshalRefuses(t *testing.T) {
 			t.Errorf("Marshal(%s) = %s, want an error", name, data)
 		}
 	}
-	if data, err := dsse.New("t", []byte("p")).Marshal(); err != nil || !strings.Contains(string(data), `"signatures":[]`) {
+	data, err := dsse.New("t", []byte("p")).Marshal()
+	if err != nil || !strings.Contains(string(data), `"signatures":[]`) {
 		t.Errorf("Marshal(unsigned) = %s, %v, want an empty list of signatures", data, err)
 	}
 }

@@ -28,7 +28,8 @@ func TestUnmarshalResponse(t *testing.T) {
 		minimal(`,"added":` + strings.Repeat("[", 40) + strings.Repeat("]", 40)): false,
 	} {
 		var got list
-		if err := strictjson.UnmarshalResponse([]byte(text), &got); (err == nil) != ok || (ok && !reflect.DeepEqual(got, want)) {
+		err := strictjson.UnmarshalResponse([]byte(text), &got)
+		if (err == nil) != ok || (ok && !reflect.DeepEqual(got, want)) {
 			t.Errorf("UnmarshalResponse(%s) = %+v, %v, want success = %v and no change by unknown members", text, got, err, ok)
 		}
 	}

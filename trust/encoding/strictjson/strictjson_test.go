@@ -222,7 +222,8 @@ func TestUnmarshalTarget(t *testing.T) {
 	if err := strictjson.Unmarshal([]byte(`[1,2]`), &numbers); err != nil || len(numbers) != 2 {
 		t.Errorf("Unmarshal([1,2]) = %v, %v", numbers, err)
 	}
-	if err := strictjson.Unmarshal([]byte(`[1,-2]`), &numbers); err == nil || !strings.Contains(err.Error(), "[1]: want") {
+	err := strictjson.Unmarshal([]byte(`[1,-2]`), &numbers)
+	if err == nil || !strings.Contains(err.Error(), "[1]: want") {
 		t.Errorf("Unmarshal([1,-2]) = %v, want an error at [1]", err)
 	}
 }

@@ -206,7 +206,8 @@ func FuzzFile(f *testing.F) {
 	f.Add("", manifest().Marshal()[:len(manifest().Marshal())-trust.HashSize])
 	f.Fuzz(func(t *testing.T, name string, raw []byte) {
 		_ = delta.Check(name, raw)
-		if events, err := delta.ReadTruncated(raw); err == nil && len(events) > 0 && !bytes.Equal(delta.MarshalTruncated(events)[0], raw) {
+		events, err := delta.ReadTruncated(raw)
+		if err == nil && len(events) > 0 && !bytes.Equal(delta.MarshalTruncated(events)[0], raw) {
 			t.Error("truncated events have two encodings")
 		}
 		sum := sm3.Sum(raw)

@@ -276,7 +276,8 @@ func TestRecognizesCodes(t *testing.T) {
 	f.part.Head = f.province.NextHead(now, nil).Raw
 	for _, name := range []string{app.Name, ""} { // without the province's list, the grant still names the home
 		v := judge(f.verified(), app.Start+"123abc", rightClock)
-		if c := v.Candidates; !v.Has(verdict.CodeNeedsHome) || len(c) != 1 || c[0].Province != f.province.Code || c[0].Name != name {
+		c := v.Candidates
+		if !v.Has(verdict.CodeNeedsHome) || len(c) != 1 || c[0].Province != f.province.Code || c[0].Name != name {
 			t.Errorf("Judge() = %v with %v, want code-needs-home and %q of %s", v.Reasons, c, name, f.province.Code)
 		}
 		f.Provinces = nil

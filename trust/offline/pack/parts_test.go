@@ -72,7 +72,8 @@ func TestBadPartsGiveNoVerdict(t *testing.T) {
 			f.parts[ref.Digest] = bad
 			for range 2 {
 				got, err := v.Judge(requestFor(f.revoked), rightClock)
-				if named, ok := errors.AsType[*pack.PartError](err); got != nil || !ok || named.Digest != ref.Digest || codeOf(err) != want {
+				named, ok := errors.AsType[*pack.PartError](err)
+				if got != nil || !ok || named.Digest != ref.Digest || codeOf(err) != want {
 					t.Fatalf("Judge() = %v, %v, want no verdict and %s for part %s", got, err, want, ref.Digest.Short())
 				}
 			}
@@ -130,7 +131,8 @@ func TestIndexFollowsTheNationalList(t *testing.T) {
 
 func TestListPartKeepsTheEnvelope(t *testing.T) {
 	want := newFixture().province.Lists[0]
-	if got := trusttest.Must(list.Read(trusttest.Must(pack.ReadListPart(trusttest.Must(pack.ListPart(want.Raw)))))); !bytes.Equal(got.Raw, want.Raw) {
+	got := trusttest.Must(list.Read(trusttest.Must(pack.ReadListPart(trusttest.Must(pack.ListPart(want.Raw))))))
+	if !bytes.Equal(got.Raw, want.Raw) {
 		t.Errorf("the envelope is %s, want %s", got.Raw, want.Raw)
 	}
 }

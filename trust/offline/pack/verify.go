@@ -168,7 +168,8 @@ func (v *Verified) CheckFollows(prev *Verified) error {
 		if entry, _ := v.national.Province(code); prev.held[code] == nil || entry.InCompromisedEpoch() { // Verify accepts only the pinned head
 			continue
 		}
-		if h, old := p.head, prev.held[code].head; h.Epoch == old.Epoch && h.Sequence < old.Sequence {
+		h, old := p.head, prev.held[code].head
+		if h.Epoch == old.Epoch && h.Sequence < old.Sequence {
 			return trust.Refuse(trust.Rollback, "offline pack: head %d of %s after head %d", h.Sequence, code, old.Sequence)
 		}
 	}

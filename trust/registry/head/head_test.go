@@ -263,7 +263,8 @@ func TestVerifyAgain(t *testing.T) {
 
 	policy := national.DefaultPolicy()
 	v = must(v.Follow(nil, e, start, policy))
-	if _, err := v.Follow(changed(func(h *head.Head) { h.Sequence++ }), e, start, policy); codeOf(err) != trust.Rollback {
+	_, err := v.Follow(changed(func(h *head.Head) { h.Sequence++ }), e, start, policy)
+	if codeOf(err) != trust.Rollback {
 		t.Errorf("Follow() of a later head = %v, want %q", err, trust.Rollback)
 	}
 	next := entry()

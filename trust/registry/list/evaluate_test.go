@@ -125,7 +125,8 @@ func TestPathLength(t *testing.T) {
 	if want := []string{"a-narrow", "c-under", "e-ca"}; !slices.Equal(counts, want) {
 		t.Errorf("Evaluate() = %v counting and %v refused, want %v counting", counts, got.Refused, want)
 	}
-	if i := slices.IndexFunc(got.Refused, func(r list.RefusedAnchor) bool { return r.ID == "d-too-deep" }); i < 0 || got.Refused[i].Code != trust.NotChained {
+	i := slices.IndexFunc(got.Refused, func(r list.RefusedAnchor) bool { return r.ID == "d-too-deep" })
+	if i < 0 || got.Refused[i].Code != trust.NotChained {
 		t.Errorf("Evaluate() refused %v, want d-too-deep among them as %s", got.Refused, trust.NotChained)
 	}
 }
@@ -208,7 +209,8 @@ func TestStatusAt(t *testing.T) {
 		{99, "", 0, ""}, {100, list.Granted, 100, ""}, {199, list.Granted, 100, ""}, {200, list.Suspended, 200, "audit"},
 		{299, list.Suspended, 200, "audit"}, {300, list.Withdrawn, 300, "merged"}, {1 << 40, list.Withdrawn, 300, "merged"},
 	} {
-		if status, since, reason := a.StatusAt(test.at); status != test.status || since != test.since || reason != test.reason {
+		status, since, reason := a.StatusAt(test.at)
+		if status != test.status || since != test.since || reason != test.reason {
 			t.Errorf("StatusAt(%d) = %q, %d, %q, want %q, %d, %q", test.at, status, since, reason, test.status, test.since, test.reason)
 		}
 	}

@@ -44,7 +44,8 @@ func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 	p.Refused(unknown, nil)
 	p.CAs("nobody")
 	p.HasAuthority("nobody")
-	if n := p.CountCandidates(registry.Search{Credential: &credential.Credential{}}, 1); n < 2 || p.List.WithoutAnchors().SupplyPoints == nil || reads > 0 {
+	n := p.CountCandidates(registry.Search{Credential: &credential.Credential{}}, 1)
+	if n < 2 || p.List.WithoutAnchors().SupplyPoints == nil || reads > 0 {
 		t.Errorf("%d candidates, and the list was read %d times; want several, and never", n, reads)
 	}
 	for _, a := range list.Evaluate(s.doc, s.entry, s.roots).Anchors[:2] {
@@ -94,7 +95,8 @@ func TestFindingsWithoutIndex(t *testing.T) {
 	s := newSample(t, 1)
 	earlier, want := list.Find(s.doc, s.entry, s.roots), list.Find(s.doc, s.entry, s.roots[1:])
 	short := want.WithoutIndex()
-	if got := short.WithIndexOf(&earlier); !reflect.DeepEqual(got, want) || !reflect.DeepEqual(want.WithIndexOf(&earlier), want) || short.Check(&want) == nil {
+	got := short.WithIndexOf(&earlier)
+	if !reflect.DeepEqual(got, want) || !reflect.DeepEqual(want.WithIndexOf(&earlier), want) || short.Check(&want) == nil {
 		t.Error("WithIndexOf does not reverse WithoutIndex")
 	}
 	want.Outcomes = slices.Clone(want.Outcomes)

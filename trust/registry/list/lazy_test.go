@@ -195,9 +195,11 @@ func (c comparison) partitionOf(all []*registry.CRLPartition, x *certs.Certifica
 	first := func(wanted func(*registry.CRLPartition) bool) *registry.CRLPartition {
 		return list.First(slices.Values(all), func(p *registry.CRLPartition) bool { return p.CA == x.Issuer() && wanted(p) })
 	}
-	if listed := idsWhere(c.e.Anchors, func(a *list.Anchored) bool { return a.Certificate.SameSerial(x) }); len(listed) > 0 {
+	listed := idsWhere(c.e.Anchors, func(a *list.Anchored) bool { return a.Certificate.SameSerial(x) })
+	if len(listed) > 0 {
 		for _, id := range listed {
-			if p := first(func(p *registry.CRLPartition) bool { return slices.Contains(idsWhere(p.Anchors, nil), id) }); p != nil {
+			p := first(func(p *registry.CRLPartition) bool { return slices.Contains(idsWhere(p.Anchors, nil), id) })
+			if p != nil {
 				return p
 			}
 		}
@@ -208,9 +210,10 @@ func (c comparison) partitionOf(all []*registry.CRLPartition, x *certs.Certifica
 			return p
 		}
 		addressed := func(address string) bool { return crladdress.PointOf(address) == point }
-		if p := first(func(p *registry.CRLPartition) bool {
+		p := first(func(p *registry.CRLPartition) bool {
 			return slices.Contains(p.Anchors[0].CRLPoints(), point) && slices.ContainsFunc(p.Addresses, addressed)
-		}); p != nil {
+		})
+		if p != nil {
 			return p
 		}
 	}

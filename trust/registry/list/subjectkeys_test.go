@@ -18,7 +18,8 @@ func TestSubjectKeys(t *testing.T) {
 		{list.List{SubjectKeyDigest: trust.Digest{3}, EarlierSubjectKeys: []trust.Digest{{1}, {2}}}, []trust.Digest{{3}, {2}, {1}}},
 	} {
 		earlier := slices.Clone(test.list.EarlierSubjectKeys)
-		if got := test.list.SubjectKeys(); !slices.Equal(got, test.want) || !slices.Equal(earlier, test.list.EarlierSubjectKeys) {
+		got := test.list.SubjectKeys()
+		if !slices.Equal(got, test.want) || !slices.Equal(earlier, test.list.EarlierSubjectKeys) {
 			t.Errorf("SubjectKeys() = %v, want %v and the list as it was", got, test.want)
 		}
 	}

@@ -76,7 +76,8 @@ func (c Catalogue) Resolve(text string) (string, error) {
 	var same, similar []string
 	code, key := "", nameKey(text)
 	for _, t := range c {
-		switch zh, en := nameKey(t.NameZH), nameKey(t.NameEN); {
+		zh, en := nameKey(t.NameZH), nameKey(t.NameEN)
+		switch {
 		case key == "":
 		case zh == key || en == key:
 			code, same = t.Code, append(same, c.Label(t.Code))

@@ -62,7 +62,8 @@ func TestCatalogueLeavesRoom(t *testing.T) {
 		l.Catalogue = catalogue(n)
 		d := signed(t, l, 0, 1)
 		t.Logf("%d types add %d bytes", n, len(d.Raw)-bare)
-		if last := l.Catalogue[n-1]; d.Types().Label(last.Code) != last.NameZH+" ("+last.Code+")" || len(d.Raw) > national.MaxBytes/3 {
+		last := l.Catalogue[n-1]
+		if d.Types().Label(last.Code) != last.NameZH+" ("+last.Code+")" || len(d.Raw) > national.MaxBytes/3 {
 			t.Errorf("%d types: the last is %q in %d bytes, want its name in a third of the limit", n, d.Types().Label(last.Code), len(d.Raw))
 		}
 	}
@@ -78,7 +79,8 @@ func TestPreviewOfTheCatalogue(t *testing.T) {
 	if got := national.Diff(nil, &large.List); len(got) != 21 || !strings.Contains(text(got), "980 more") {
 		t.Errorf("Diff of an import = %s, want 20 types and a count", text(got))
 	}
-	if got := national.DangerousChanges(nil, large); len(got) != 1 || !strings.Contains(text(got), large.Catalogue[999].NameZH) {
+	got := national.DangerousChanges(nil, large)
+	if len(got) != 1 || !strings.Contains(text(got), large.Catalogue[999].NameZH) {
 		t.Errorf("Dangers of an import = %s, want the sensitive type", text(got))
 	}
 	changed := with(slices.Clone(large.Catalogue[1:]))
@@ -110,7 +112,8 @@ func TestResolve(t *testing.T) {
 		"护照":              "give its code",
 		"":                "give its code",
 	} {
-		if code, err := c.Resolve(text); code != want && (err == nil || len(want) == 1 || !strings.Contains(err.Error(), want)) {
+		code, err := c.Resolve(text)
+		if code != want && (err == nil || len(want) == 1 || !strings.Contains(err.Error(), want)) {
 			t.Errorf("Resolve(%q) = %q, %v, want %q", text, code, err, want)
 		}
 	}

@@ -15,7 +15,8 @@ func (l *List) Overlapping(member trust.Province, start string) (rivals []trust.
 		rivals = append(rivals, pattern.Ministries)
 	}
 	for i := range l.Provinces {
-		if p := &l.Provinces[i]; slices.ContainsFunc(p.CodeStarts, func(g pattern.Grant) bool { return pattern.Overlap(g.Start, start) }) {
+		p := &l.Provinces[i]
+		if slices.ContainsFunc(p.CodeStarts, func(g pattern.Grant) bool { return pattern.Overlap(g.Start, start) }) {
 			rivals = append(rivals, p.Code)
 		}
 	}

@@ -108,10 +108,12 @@ func TestDiff(t *testing.T) {
 			t.Errorf("Diff() lacks %q, got\n%s", want, strings.Join(got, "\n"))
 		}
 	}
-	if lines := trusttest.English(national.Diff(nil, &first.List)); !slices.Contains(lines, "330000 epoch: 1") || !slices.Contains(lines, "threshold: 2 of 3") {
+	lines := trusttest.English(national.Diff(nil, &first.List))
+	if !slices.Contains(lines, "330000 epoch: 1") || !slices.Contains(lines, "threshold: 2 of 3") {
 		t.Errorf("Diff(nil, list) = %q, want the whole list", lines)
 	}
-	if lines := trusttest.English(national.Diff(&first.List, &national.List{})); !slices.Contains(lines, "820000 is removed, which no node will accept") {
+	lines = trusttest.English(national.Diff(&first.List, &national.List{}))
+	if !slices.Contains(lines, "820000 is removed, which no node will accept") {
 		t.Errorf("Diff(list, empty) = %q, want that 820000 vanishes", lines)
 	}
 }

@@ -38,7 +38,8 @@ func TestRevokedCertificatesAreStrict(t *testing.T) {
 		{`"certificateHold"`, `"removeFromCRL"`}, {`"certificateHold"`, `"hold"`}, {`"certificateHold"`, `6`}, {`,"reason":"certificateHold"`, ``},
 		{`"thisUpdate":"2026-11-22`, `"thisUpdate":"2026-11-21`},
 	} {
-		if code := codeOf(read(strings.Replace(payload, change[0], change[1], 1))); code != trust.Malformed && code != trust.Contradiction {
+		code := codeOf(read(strings.Replace(payload, change[0], change[1], 1)))
+		if code != trust.Malformed && code != trust.Contradiction {
 			t.Errorf("Read(%s in place of %s) = %q, want a refusal", change[1], change[0], code)
 		}
 	}

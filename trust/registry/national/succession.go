@@ -40,7 +40,8 @@ func (d *Document) CheckFollows(prev *Document) error {
 
 // CheckSignedAfter verifies that a threshold of prev's keys and a threshold of d's own keys signed d. The refusal is ThresholdMissed.
 func (d *Document) CheckSignedAfter(prev *Document) error {
-	if err := CheckThreshold(d.envelope, PayloadType, prev.Keys, prev.Threshold, "the previous list's keys"); err != nil {
+	err := CheckThreshold(d.envelope, PayloadType, prev.Keys, prev.Threshold, "the previous list's keys")
+	if err != nil {
 		return err
 	}
 	return CheckThreshold(d.envelope, PayloadType, d.Keys, d.Threshold, "the list's own keys")

@@ -80,10 +80,12 @@ func FuzzRecognize(f *testing.F) {
 	f.Fuzz(func(t *testing.T, before, after string) {
 		for _, text := range []string{before + app.Start + "123456" + after, before + after} {
 			found := rivals.Recognize(text)
-			if home, ok := found.Home("330000", ""); ok && home.Served && (strings.Contains(text, app.Start) || home.Pattern.ID != "any") {
+			home, ok := found.Home("330000", "")
+			if ok && home.Served && (strings.Contains(text, app.Start) || home.Pattern.ID != "any") {
 				t.Errorf("%q goes to %+v", text, home)
 			}
-			if home, ok := found.Home("", ""); ok && home.Served && (!home.Pattern.Fits(text) || strings.Count(text, app.Start) > 1) {
+			home, ok = found.Home("", "")
+			if ok && home.Served && (!home.Pattern.Fits(text) || strings.Count(text, app.Start) > 1) {
 				t.Errorf("%q goes to %+v, but is not one such code", text, home)
 			}
 		}

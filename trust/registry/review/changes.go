@@ -116,7 +116,8 @@ func Compare(old, new *list.List) *Difference {
 	d.compareCounter(old, new)
 	d.compareOpened(old, new)
 	d.compareCodes(old.Codes, new.Codes)
-	if was, is := old.ApprovalAbove, new.ApprovalAbove; was != 0 && (is == 0 || is > was) {
+	was, is := old.ApprovalAbove, new.ApprovalAbove
+	if was != 0 && (is == 0 || is > was) {
 		d.note(riskOfficer, "", phrase.New("%s; the limit was %d", ApprovalRule(is), was))
 	} else if is != was {
 		d.note(routine, "", ApprovalRule(is))

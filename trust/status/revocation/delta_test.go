@@ -48,10 +48,12 @@ func TestDeltasOnlyAdd(t *testing.T) {
 			if s.reason != omitted {
 				template.Entries = []certs.RevokedEntry{entry(0, s.reason, made-1)}
 			}
-			if in := trusttest.Must(revocation.CheckFetched(w.make(template), &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew)); !in.Done() {
+			in := trusttest.Must(revocation.CheckFetched(w.make(template), &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew))
+			if !in.Done() {
 				w.apply(in, nil)
 			}
-			if got := statuslog.Fold(w.log.entries[statuslog.CertificateSubject(w.ca.Subject(), serial(0))], now).Status; got != s.want {
+			got := statuslog.Fold(w.log.entries[statuslog.CertificateSubject(w.ca.Subject(), serial(0))], now).Status
+			if got != s.want {
 				t.Errorf("%s: status after step %d = %s, want %s", name, i, got, s.want)
 			}
 		}
@@ -62,7 +64,8 @@ func TestDeltasHaveTheirOwnOrder(t *testing.T) {
 	w := newWorld(t)
 	older, newer := w.template(now-2*hour), w.template(now-hour)
 	older.Base, newer.Base = big.NewInt(1), big.NewInt(1)
-	if events := w.take(w.make(newer), 1).Events; len(events) != 1 || events[0].Subject != statuslog.DeltaSubject(statuslog.CRLSubject(w.ca, nil)) {
+	events := w.take(w.make(newer), 1).Events
+	if len(events) != 1 || events[0].Subject != statuslog.DeltaSubject(statuslog.CRLSubject(w.ca, nil)) {
 		t.Errorf("events of a delta CRL = %+v, want one that does not count as a complete CRL", events)
 	}
 	if _, err := w.check(w.make(older)); err == nil {

@@ -86,7 +86,8 @@ func (in *CheckedCRL) checkKeepsRevoked(log Log) error {
 		if err != nil {
 			return err
 		}
-		if have := statuslog.Fold(entries, in.at); have.Final && in.supersedes(have.Entry) && in.CRL.ThisUpdate <= c.NotAfter && !lists(in.CRL, c) {
+		have := statuslog.Fold(entries, in.at)
+		if have.Final && in.supersedes(have.Entry) && in.CRL.ThisUpdate <= c.NotAfter && !lists(in.CRL, c) {
 			return trust.Refuse(trust.Contradiction, "CRL: it lacks the revoked certificate of anchor %s, so it is that of another CRL partition", a.ID)
 		}
 	}

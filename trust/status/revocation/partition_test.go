@@ -69,7 +69,8 @@ func TestFetchedCRLMustFit(t *testing.T) {
 		{"another CRL partition", apart, w.named(second, nil), false},
 		{"another CRL partition, whose address is listed", wrong, w.named(second, nil), false},
 	} {
-		if _, err := revocation.CheckFetched(c.crl, &national.Document{}, c.of, c.of.CRLPartitions()[0], w.log, now, skew); (err == nil) != c.good {
+		_, err := revocation.CheckFetched(c.crl, &national.Document{}, c.of, c.of.CRLPartitions()[0], w.log, now, skew)
+		if (err == nil) != c.good {
 			t.Errorf("%s: CheckFetched = %v, want accepted: %v", c.name, err, c.good)
 		}
 	}
@@ -97,7 +98,8 @@ func TestDeliveredCRLJoinsItsPartition(t *testing.T) {
 	if _, err := revocation.CheckDelivered(unnamed, &national.Document{}, p, police, w.log, now, skew); err == nil {
 		t.Error("CheckDelivered accepts a CRL without a name from an authority whose CRL is fetched")
 	}
-	if plan = w.apply(revocation.CheckDelivered(unnamed, &national.Document{}, p, other, w.log, now, skew)); plan.Events[0].Subject != statuslog.CRLSubject(w.ca, nil) {
+	plan = w.apply(revocation.CheckDelivered(unnamed, &national.Document{}, p, other, w.log, now, skew))
+	if plan.Events[0].Subject != statuslog.CRLSubject(w.ca, nil) {
 		t.Error("the CRL of an authority without addresses is not the complete one")
 	}
 }

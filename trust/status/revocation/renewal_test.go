@@ -88,7 +88,8 @@ func TestRenewedCA(t *testing.T) {
 		"ended only":          {[]*list.Anchored{anchor(ended)}, false},
 		"ended, then renewed": {[]*list.Anchored{anchor(ended), anchor(current)}, true},
 	} {
-		if _, err := revocation.Check(crl, &national.Document{}, c.anchors, police, w.log, now, skew); (err == nil) != c.good {
+		_, err := revocation.Check(crl, &national.Document{}, c.anchors, police, w.log, now, skew)
+		if (err == nil) != c.good {
 			t.Errorf("%s: Check = %v, want it taken: %v", name, err, c.good)
 		}
 	}
@@ -124,7 +125,8 @@ func TestAuthorityCannotBlockTheImportsOfAnother(t *testing.T) {
 	w.log.appendAs(other, statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: now - 2*hour})
 	crl := w.make(w.template(now))
 	for authority, accepted := range map[string]bool{police: true, other: false} {
-		if _, err := revocation.Check(crl, &national.Document{}, w.anchors, authority, w.log, now, skew); (err == nil) != accepted {
+		_, err := revocation.Check(crl, &national.Document{}, w.anchors, authority, w.log, now, skew)
+		if (err == nil) != accepted {
 			t.Errorf("Check(as %s) = %v, want it accepted: %v", authority, err, accepted)
 		}
 	}

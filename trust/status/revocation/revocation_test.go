@@ -262,7 +262,8 @@ func TestParts(t *testing.T) {
 	if _, err := w.check(part('a', 8, now)); err == nil {
 		t.Error("a lower number of the same part is taken")
 	}
-	if entries, _ := w.log.Events(statuslog.CRLAuthority, statuslog.KindCRL, statuslog.CRLSubject(w.ca, nil)); len(entries) != 0 {
+	entries, _ := w.log.Events(statuslog.CRLAuthority, statuslog.KindCRL, statuslog.CRLSubject(w.ca, nil))
+	if len(entries) != 0 {
 		t.Errorf("%d events say that a list of all certificates was taken in", len(entries))
 	}
 }

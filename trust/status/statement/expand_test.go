@@ -190,7 +190,8 @@ func TestExpand(t *testing.T) {
 
 func TestPinLiftsNothing(t *testing.T) {
 	suspension := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusSuspended, Effective: start}
-	if got := statuslog.Fold([]statuslog.Entry{{Event: suspension}, {Event: *statement.Pin(trust.Subject{}, statuslog.State{}, nil)}}, start).Status; got != suspension.Status {
+	got := statuslog.Fold([]statuslog.Entry{{Event: suspension}, {Event: *statement.Pin(trust.Subject{}, statuslog.State{}, nil)}}, start).Status
+	if got != suspension.Status {
 		t.Errorf("the status after a pin = %s, want suspended", got)
 	}
 }
@@ -204,7 +205,8 @@ func TestTooManyVersions(t *testing.T) {
 
 func TestLocalNumber(t *testing.T) {
 	for number, want := range map[string]string{"JY-1": "JY-1", "沪字第1号": "", "/": "", "": ""} {
-		if got := statement.LocalNumber(version(1), issuer, []credential.Claim{{Name: "证照编号", Value: number}}); got != want {
+		got := statement.LocalNumber(version(1), issuer, []credential.Claim{{Name: "证照编号", Value: number}})
+		if got != want {
 			t.Errorf("LocalNumber(%q) = %q, want %q", number, got, want)
 		}
 	}

@@ -246,7 +246,8 @@ func TestEventRules(t *testing.T) {
 			_, err := b.Sign(key)
 			checkRefusal(t, "Sign", err, tt.code, tt.says)
 			// ReadBatch must give the same result for a batch that was signed without validation.
-			if _, readErr := ReadBatch(signAnyway(t, encodeBatch(b), key)); !strings.Contains(tt.name, "UTF-8") {
+			_, readErr := ReadBatch(signAnyway(t, encodeBatch(b), key))
+			if !strings.Contains(tt.name, "UTF-8") {
 				checkRefusal(t, "ReadBatch", readErr, tt.code, tt.says)
 			} else if readErr == nil {
 				t.Error("ReadBatch of text that is no UTF-8 = nil, want a refusal")

@@ -121,7 +121,8 @@ func TestCounterNumbers(t *testing.T) {
 			_, why := c.Next(m)
 			got = append(got, why)
 		}
-		if gaps = append(gaps, c.Gaps()...); !slices.Equal(got, want) || !slices.Equal(gaps, wantGaps) || !maps.Equal(c.Last(), wantLast) {
+		gaps = append(gaps, c.Gaps()...)
+		if !slices.Equal(got, want) || !slices.Equal(gaps, wantGaps) || !maps.Equal(c.Last(), wantLast) {
 			t.Errorf("resumed at %d: %v, gaps %v, last %v, want %v, %v, %v", stop, got, gaps, c.Last(), want, wantGaps, wantLast)
 		}
 		if c.Expected("A") != 11 || c.Expected("C") != 1 {

@@ -168,7 +168,8 @@ func voidEnd(entries []Entry, expiring *Entry, end, at trust.Time) (first *Entry
 // unsettled returns the first adverse void entry that is effective at time at and that valid, which may be nil, does not settle.
 func unsettled(entries []Entry, valid *Entry, at trust.Time) *Entry {
 	for i := range entries {
-		if e := &entries[i]; e.Void && e.Status != StatusValid && e.Effective <= at && (valid == nil || !valid.Settles(e)) {
+		e := &entries[i]
+		if e.Void && e.Status != StatusValid && e.Effective <= at && (valid == nil || !valid.Settles(e)) {
 			return e
 		}
 	}

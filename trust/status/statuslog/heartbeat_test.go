@@ -27,7 +27,8 @@ func TestOnlyTheAuthorityCanSignAHeartbeat(t *testing.T) {
 	}
 	for _, key := range []*sm2sig.PrivateKey{own, other, operator} {
 		s := trusttest.Must(statuslog.ReadHeartbeat(trusttest.Must(exampleHeartbeat.Sign(key))))
-		if id, err := s.VerifyUnder(l); (err == nil) != (key == own) || (err == nil && id != own.Public().ID()) || s.Heartbeat != exampleHeartbeat {
+		id, err := s.VerifyUnder(l)
+		if (err == nil) != (key == own) || (err == nil && id != own.Public().ID()) || s.Heartbeat != exampleHeartbeat {
 			t.Errorf("VerifyUnder() of %+v = %s, %v; the key is the authority's: %t", s.Heartbeat, id, err, key == own)
 		}
 	}
@@ -35,7 +36,8 @@ func TestOnlyTheAuthorityCanSignAHeartbeat(t *testing.T) {
 
 func TestHeartbeatPageHasThePayload(t *testing.T) {
 	e := trusttest.Must(dsse.Parse(trusttest.Must(exampleHeartbeat.Sign(trusttest.NewKey())), statuslog.MaxHeartbeatBytes))
-	if page := trusttest.Must(os.ReadFile("../../../docs/formats/issuer-heartbeat.md")); !strings.Contains(string(page), string(e.Payload)) {
+	page := trusttest.Must(os.ReadFile("../../../docs/formats/issuer-heartbeat.md"))
+	if !strings.Contains(string(page), string(e.Payload)) {
 		t.Errorf("the page lacks the payload %s", e.Payload)
 	}
 }

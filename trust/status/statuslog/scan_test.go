@@ -75,7 +75,8 @@ func readersAgree(t *testing.T, raw []byte) bool {
 	}
 	for i := range want.Events {
 		from, to := got.EventSpan(i)
-		if e, size, err := ReadEvent(raw[from:]); err != nil || size != to-from || size > MaxEventBytes || !reflect.DeepEqual(e, want.Events[i]) {
+		e, size, err := ReadEvent(raw[from:])
+		if err != nil || size != to-from || size > MaxEventBytes || !reflect.DeepEqual(e, want.Events[i]) {
 			t.Fatalf("event %d of %x at %d to %d = %+v, %d bytes, %v", i, raw, from, to, e, size, err)
 		}
 		if _, _, err := ReadEvent(raw[from : to-1]); err == nil {

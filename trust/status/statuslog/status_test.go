@@ -121,7 +121,8 @@ func TestStatusInJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if exact := `{"kind":"seal","status":"revoked","link":{"province":"330000","subject":"` + want.Link.Subject.String() + `"}}`; string(text) != exact {
+	exact := `{"kind":"seal","status":"revoked","link":{"province":"330000","subject":"` + want.Link.Subject.String() + `"}}`
+	if string(text) != exact {
 		t.Errorf("Marshal = %s, want %s", text, exact)
 	}
 	for _, word := range []string{"revoked", "吊销", "07"} {

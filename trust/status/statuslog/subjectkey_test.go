@@ -32,10 +32,11 @@ func TestSubjectKey(t *testing.T) {
 		t.Error("NewSubjectKey from too little randomness = no error")
 	}
 	for _, bad := range [][]byte{nil, make([]byte, SubjectKeySize), bytes.Repeat([]byte{1}, SubjectKeySize-1), bytes.Repeat([]byte{1}, SubjectKeySize+1)} {
-		if refusal, ok := trust.AsRefusal(func() error {
+		refusal, ok := trust.AsRefusal(func() error {
 			_, err := ReadSubjectKey(bad)
 			return err
-		}()); !ok || refusal.Code != trust.Malformed {
+		}())
+		if !ok || refusal.Code != trust.Malformed {
 			t.Errorf("ReadSubjectKey of %d bytes = %v, want %s", len(bad), refusal, trust.Malformed)
 		}
 	}

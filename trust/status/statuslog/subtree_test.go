@@ -62,7 +62,8 @@ func TestSubtreesOfSmallLogs(t *testing.T) {
 				if err != nil {
 					t.Fatalf("Verify(subtree %d of level %d of %d leaves) = %v", index, level, size, err)
 				}
-				if want := merkleTreeHash(leaves[:index<<level]); before.Root() != want || before.Size() != uint64(index)<<level {
+				want := merkleTreeHash(leaves[:index<<level])
+				if before.Root() != want || before.Size() != uint64(index)<<level {
 					t.Errorf("tree before subtree %d of level %d of %d = %d leaves, root %s; want %d, %s",
 						index, level, size, before.Size(), before.Root(), index<<level, want)
 				}
@@ -72,7 +73,8 @@ func TestSubtreesOfSmallLogs(t *testing.T) {
 						path = append(path, d[:])
 					}
 					hash := LeafHash(leaves[index])
-					if err := proof.VerifyInclusion(sm3Hasher{}, uint64(index), uint64(size), hash[:], path, root[:]); err != nil {
+					err := proof.VerifyInclusion(sm3Hasher{}, uint64(index), uint64(size), hash[:], path, root[:])
+					if err != nil {
 						t.Errorf("VerifyInclusion(leaf %d of %d) = %v", index, size, err)
 					}
 				}

@@ -146,7 +146,8 @@ func (in *Input) check() error {
 }
 
 func (q *Query) check() error {
-	switch s, isCredential := q.Status, q.Credential != nil; {
+	s, isCredential := q.Status, q.Credential != nil
+	switch {
 	case !exactlyOne(s != nil, q.Anchor != nil, q.Receipt != nil, isCredential):
 		return errors.New("query: want exactly one of status, anchor, receipt and credential")
 	case isCredential && !slices.Contains([]string{"HT1", "OFD", "PDF"}, q.Format):

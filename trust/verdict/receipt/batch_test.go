@@ -20,7 +20,8 @@ func FuzzReadBatch(f *testing.F) {
 	f.Add(good)
 	f.Add(x.raw) // the same key signed it, for a verdict
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if d, err := receipt.ReadBatch(data); err == nil && d.Verify(x.list) == nil && !reflect.DeepEqual(d.Batch, want) {
+		d, err := receipt.ReadBatch(data)
+		if err == nil && d.Verify(x.list) == nil && !reflect.DeepEqual(d.Batch, want) {
 			t.Errorf("Verify accepts %+v, which nobody signed", d.Batch)
 		}
 	})

@@ -81,7 +81,8 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: Check() = %+v, want %s with content: %t", name, got, row.want, row.shown)
 		}
 		_, err := formats.Read(row.input, nil)
-		if v := verdict.Unreadable(nil, err, verdict.Input{}); v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {
+		v := verdict.Unreadable(nil, err, verdict.Input{})
+		if v.Result != verdict.NotRead || !v.Has(verdict.IsAReceipt) {
 			t.Errorf("%s as a credential = %s %v, want not-read, is-a-receipt", name, v.Result, v.Reasons)
 		}
 	}

@@ -161,7 +161,8 @@ func (c *etcdClient) plan(total, size int) (all []etcdRequest) {
 		r := etcdRequest{method: "Txn"}
 		for _, e := range revocations(c.written, min(left, size)) {
 			c.written++
-			if put := slices.Concat(field(1, e.Subject[:]), field(2, make([]byte, etcdValue))); size == 1 {
+			put := slices.Concat(field(1, e.Subject[:]), field(2, make([]byte, etcdValue)))
+			if size == 1 {
 				r = etcdRequest{"Put", put}
 			} else {
 				r.message = append(r.message, field(2, field(2, put))...) // success, request_put

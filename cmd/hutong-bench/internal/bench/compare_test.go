@@ -27,7 +27,8 @@ func TestRunRounds(t *testing.T) {
 	if err != nil || order != "ottoot" {
 		t.Fatalf("runRounds() ran %s, %v, want ottoot", order, err)
 	}
-	if got, want := *pairs["a"].Ratio, (Ratio{2, 0.5, 3}); got != want || pairs["zero"].Ratio != nil || pairs["rare"].Ratio != nil {
+	got, want := *pairs["a"].Ratio, (Ratio{2, 0.5, 3})
+	if got != want || pairs["zero"].Ratio != nil || pairs["rare"].Ratio != nil {
 		t.Errorf("ratios = %v, %v, %v, want %v, nil, nil", got, pairs["zero"].Ratio, pairs["rare"].Ratio, want)
 	}
 }

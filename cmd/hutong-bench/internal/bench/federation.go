@@ -127,7 +127,8 @@ func withConnected(ctx context.Context, plan nodetest.Plan, use func(*nodetest.F
 				state, err := node.Client.Node(ctx)
 				return state.Connected == len(plan.Clusters)-1, err
 			}
-			if err := cmp.Or(f.WaitLists(ctx, node), nodetest.Until(ctx, node.Name+" is connected to all peers", connected)); err != nil {
+			err := cmp.Or(f.WaitLists(ctx, node), nodetest.Until(ctx, node.Name+" is connected to all peers", connected))
+			if err != nil {
 				return err
 			}
 		}

@@ -69,7 +69,8 @@ type Overload struct {
 
 // Overloaded measures the capacity of a federation in this process, offers twice as much, and times revocations and the recovery.
 func Overloaded(ctx context.Context, o OverloadOptions) (*OverloadReport, error) {
-	if err := cmp.Or(inRange("provinces", 2, MaxProvinces, o.Provinces...), inRange("batch", 1, statuslog.MaxEvents, o.Batch)); err != nil {
+	err := cmp.Or(inRange("provinces", 2, MaxProvinces, o.Provinces...), inRange("batch", 1, statuslog.MaxEvents, o.Batch))
+	if err != nil {
 		return nil, err
 	}
 	if o.Duration < time.Second || o.Duration > 10*time.Minute {
@@ -80,7 +81,8 @@ func Overloaded(ctx context.Context, o OverloadOptions) (*OverloadReport, error)
 		r.Figures = &Overload{Provinces: n}
 		r.Rows = append(r.Rows, r.Figures)
 		o.Progress(fmt.Sprintf("%d provinces, start-up", n))
-		if err := withProvinces(ctx, n, 1+2*floodWriters, 0, func(f *nodetest.Federation) error { return r.Figures.measure(ctx, f, o) }); err != nil {
+		err := withProvinces(ctx, n, 1+2*floodWriters, 0, func(f *nodetest.Federation) error { return r.Figures.measure(ctx, f, o) })
+		if err != nil {
 			return nil, fmt.Errorf("overloading %d provinces: %w", n, err)
 		}
 	}

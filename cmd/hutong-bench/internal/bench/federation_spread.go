@@ -142,7 +142,8 @@ func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster)
 	if err := expect(home.Nodes[0], verdict.Valid); err != nil {
 		return 0, err
 	}
-	if _, err := home.Nodes[0].Client.PushBatch(ctx, a.Token, a.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))); err != nil {
+	_, err := home.Nodes[0].Client.PushBatch(ctx, a.Token, a.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)))
+	if err != nil {
 		return 0, err
 	}
 	acknowledged := time.Now()
@@ -160,7 +161,7 @@ func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster)
 			})
 		})
 	}
-	err := group.Wait()
+	err = group.Wait()
 	return time.Since(acknowledged), err
 }
 
@@ -172,7 +173,7 @@ func (s *Spread) underLoad(ctx context.Context, f *nodetest.Federation) error {
 		return err
 	}
 	var l load
-	if err := l.during(ctx, f, func(ctx context.Context) (err error) {
+	err = l.during(ctx, f, func(ctx context.Context) (err error) {
 		start := time.Now()
 		if s.loaded, err = sampleAll(ctx, f, s.Samples); err != nil {
 			return err
@@ -185,7 +186,8 @@ func (s *Spread) underLoad(ctx context.Context, f *nodetest.Federation) error {
 			s.CPUPerEvent, s.CPUPerProvince = round(spent, 1), round(spent/float64(s.Provinces), 1)
 		}
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)

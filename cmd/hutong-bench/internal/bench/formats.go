@@ -67,7 +67,8 @@ func (r *VerifyReport) measureFormats(ctx context.Context, s *fixture, documents
 	r.Figures.Formats, r.Ratios.VerdictOverRaw = map[string]FormatFigures{}, map[string]float64{}
 	for _, format := range Formats {
 		if all := documents[format]; all != nil {
-			if r.Figures.Formats[format], r.Ratios.VerdictOverRaw[format], err = s.measureDocuments(ctx, all, d); err != nil {
+			r.Figures.Formats[format], r.Ratios.VerdictOverRaw[format], err = s.measureDocuments(ctx, all, d)
+			if err != nil {
 				return fmt.Errorf("measuring %s: %w", format, err)
 			}
 		}

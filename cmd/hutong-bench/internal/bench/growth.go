@@ -79,13 +79,15 @@ type GrowthRatios struct {
 
 // Growth measures how the cost of a verdict grows with the number of issuers and with the number of status events.
 func Growth(ctx context.Context, o GrowthOptions) (*GrowthReport, error) {
-	if err := cmp.Or(inRange("issuers", 1, MaxIssuers, o.Issuers...), inRange("events", 1000, MaxGrowth, o.Events...)); err != nil {
+	err := cmp.Or(inRange("issuers", 1, MaxIssuers, o.Issuers...), inRange("events", 1000, MaxGrowth, o.Events...))
+	if err != nil {
 		return nil, err
 	}
 	r := &GrowthReport{Bench: "verify-growth", Figures: GrowthFigures{Cores: cores(), Seconds: o.Duration.Seconds()}}
 	for _, n := range o.Issuers {
 		o.Progress(fmt.Sprintf("%d issuers", n))
-		if err := withFixture(ctx, n, func(s *fixture) error { return r.measureIssuers(ctx, s, o.Duration) }); err != nil {
+		err := withFixture(ctx, n, func(s *fixture) error { return r.measureIssuers(ctx, s, o.Duration) })
+		if err != nil {
 			return nil, fmt.Errorf("measuring %d issuers: %w", n, err)
 		}
 	}

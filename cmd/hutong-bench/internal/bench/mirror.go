@@ -45,10 +45,11 @@ type mirrorRun struct {
 
 // Mirror measures a node and its mirror, which are child processes.
 func Mirror(ctx context.Context, o MirrorOptions) (*MirrorReport, error) {
-	if err := cmp.Or(
+	err := cmp.Or(
 		inRange("lists", 2, MaxProvinces, o.Lists), inRange("anchors", 1, maxAnchors, o.Anchors), inRange("events", 1000, MaxEvents, o.Events),
 		inRange("followers", 1, 1000, o.Followers), inRange("limit-mb", 64, 1<<20, o.LimitMB), inRange("head-interval", 1, 120, o.HeadInterval),
-	); err != nil {
+	)
+	if err != nil {
 		return nil, err
 	}
 	if o.Duration < 100*time.Millisecond || o.Duration > time.Hour {
@@ -140,7 +141,8 @@ func calm(ctx context.Context, n *localnet.Node) error {
 
 func (m *mirrorRun) fetchLists(ctx context.Context) (err error) {
 	start := time.Now()
-	if m.mirror, err = m.StartMirror("mirror", func(n *localnet.Node) { runWith(n, m.hutong...) }, m.wire.URL); err != nil {
+	m.mirror, err = m.StartMirror("mirror", func(n *localnet.Node) { runWith(n, m.hutong...) }, m.wire.URL)
+	if err != nil {
 		return err
 	}
 	m.ListsDownload, err = m.download(ctx, start)

@@ -85,10 +85,12 @@ func (m *mirrorRun) revoke(ctx context.Context) error {
 func (m *mirrorRun) revokeOne(ctx context.Context, took *latencies) error {
 	a := m.own.Authorities[0]
 	text, handle := a.Issue()
-	if err := awaitVerdict(ctx, m.mirror, text, func(v *verdict.Verdict) error { return expectValid(v, "") }); err != nil {
+	err := awaitVerdict(ctx, m.mirror, text, func(v *verdict.Verdict) error { return expectValid(v, "") })
+	if err != nil {
 		return err
 	}
-	if _, err := pushBatch(ctx, m.node.Client, a, a.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))); err != nil {
+	_, err = pushBatch(ctx, m.node.Client, a, a.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)))
+	if err != nil {
 		return err
 	}
 	return took.time(func() error { return awaitVerdict(ctx, m.mirror, text, expectRevoked) })

@@ -205,14 +205,15 @@ func (m *registryRun) writeAlone(ctx context.Context) error {
 	operated := m.writer.plan([]*trusttest.Authority{m.operated}, pairs, 1)
 	var fsync, byOperator, byAuthority latencies
 	for i, signed := range m.writer.plan(m.signers[:1], pairs, 1) {
-		if err := errors.Join(
+		err := errors.Join(
 			fsync.time(func() error {
 				_, err := file.Write(block)
 				return errors.Join(err, file.Sync())
 			}),
 			byOperator.time(func() error { return m.writer.send(ctx, leader.Client, operated[i]) }),
 			byAuthority.time(func() error { return m.writer.send(ctx, leader.Client, signed) }),
-		); err != nil {
+		)
+		if err != nil {
 			return err
 		}
 	}
@@ -226,7 +227,8 @@ func (m *registryRun) writeAlone(ctx context.Context) error {
 // writeSingles makes many writers commit up to 100 single events each, signed first by the operator and then by the writers themselves.
 func (m *registryRun) writeSingles(ctx context.Context) (err error) {
 	f, total := m.figures, manyWriters*min(100, m.options.Events/200)
-	if f.Singles, err = m.throughput(ctx, slices.Repeat([]*trusttest.Authority{m.operated}, manyWriters), total, 1); err != nil {
+	f.Singles, err = m.throughput(ctx, slices.Repeat([]*trusttest.Authority{m.operated}, manyWriters), total, 1)
+	if err != nil {
 		return err
 	}
 	f.AuthoritySingles, err = m.throughput(ctx, m.signers, total, 1)

@@ -86,7 +86,7 @@ func TestOverloadOfTwo(t *testing.T) {
 
 func TestClusterAcceptsReplicatedAttacks(t *testing.T) {
 	ctx := t.Context()
-	if err := withCluster(ctx, "", 1, func(c *cluster) error {
+	err := withCluster(ctx, "", 1, func(c *cluster) error {
 		h, err := newHostileRun(ctx, c, 12)
 		if err != nil {
 			return err
@@ -109,7 +109,8 @@ func TestClusterAcceptsReplicatedAttacks(t *testing.T) {
 			t.Errorf("waitsDuring() = %+v, want a measured revocation", waits)
 		}
 		return err
-	}, followInbox); err != nil {
+	}, followInbox)
+	if err != nil {
 		t.Error(err)
 	}
 }
@@ -142,7 +143,8 @@ func TestVerify(t *testing.T) {
 		t.Errorf("a 99th percentile lies below the median: %+v", r.Figures)
 	}
 	for _, format := range Formats {
-		if f := r.Figures.Formats[format]; f.Raw <= 0 || f.Verdict <= 0 || f.Bytes == 0 || r.Ratios.VerdictOverRaw[format] <= 0 {
+		f := r.Figures.Formats[format]
+		if f.Raw <= 0 || f.Verdict <= 0 || f.Bytes == 0 || r.Ratios.VerdictOverRaw[format] <= 0 {
 			t.Errorf("%s: %+v, ratio %v", format, f, r.Ratios.VerdictOverRaw[format])
 		}
 	}

@@ -168,7 +168,8 @@ func (s *syncRun) firstLoad(ctx context.Context) error {
 	took := time.Since(start)
 	for page := (api.OwnBatches{More: true}); page.More; {
 		after := page.Next
-		if page, err = client.WhileBusy(ctx, func() (api.OwnBatches, error) { return s.Nodes()[0].Client.OwnBatches(ctx, s.office.Token, after) }); err != nil {
+		page, err = client.WhileBusy(ctx, func() (api.OwnBatches, error) { return s.Nodes()[0].Client.OwnBatches(ctx, s.office.Token, after) })
+		if err != nil {
 			return err
 		}
 		for i := range page.Batches {
@@ -224,7 +225,8 @@ func (s *syncRun) follow(ctx context.Context) error {
 				return err
 			}
 			start := time.Now()
-			if err := s.db.Exec(ctx, "UPDATE licences SET status = '吊销', changed = now() WHERE identifier = '"+s.id(n)+"'"); err != nil {
+			err := s.db.Exec(ctx, "UPDATE licences SET status = '吊销', changed = now() WHERE identifier = '"+s.id(n)+"'")
+			if err != nil {
 				return err
 			}
 			if err := await(code, verdict.Invalid); err != nil {
@@ -240,7 +242,8 @@ func (s *syncRun) follow(ctx context.Context) error {
 func (s *syncRun) compare(ctx context.Context) error {
 	s.f.CompareRows = max(s.CompareRows, s.Rows+s.Samples)
 	s.Progress(fmt.Sprintf("filling the table to %d rows", s.f.CompareRows))
-	if err := cmp.Or(s.db.Exec(ctx, "DROP INDEX by_identifier, by_time"), s.insert(ctx, s.Rows+s.Samples, s.f.CompareRows, "正常")); err != nil {
+	err := cmp.Or(s.db.Exec(ctx, "DROP INDEX by_identifier, by_time"), s.insert(ctx, s.Rows+s.Samples, s.f.CompareRows, "正常"))
+	if err != nil {
 		return err
 	}
 	for _, stage := range []string{"a comparison with new rows", "a comparison without"} {

@@ -23,7 +23,8 @@ func (s *syncRun) files(ctx context.Context) error {
 	table.WriteString("file,status\n")
 	for i := range s.Files {
 		path, page := filepath.Join(s.Clusters[0].Dir, fmt.Sprint(i, ".pdf")), pdfbuild.Page{Lines: []string{fmt.Sprint(i)}, Padding: 1_300_000}
-		if err := os.WriteFile(path, pdftest.Seal(panicOnFatal{}, pdfbuild.New(page), signing).Data, 0o600); err != nil {
+		err := os.WriteFile(path, pdftest.Seal(panicOnFatal{}, pdfbuild.New(page), signing).Data, 0o600)
+		if err != nil {
 			return err
 		}
 		fmt.Fprintf(&table, "%s,valid\n", path)

@@ -62,10 +62,11 @@ func (g *syntheticLog) ask() (took latencies, err error) {
 	for range min(lookupSample, g.leaves*leafEvents/10) {
 		rank := rand.Uint64N(g.leaves * leafEvents)
 		var entries []statuslog.Entry
-		if err := took.time(func() (err error) {
+		err := took.time(func() (err error) {
 			entries, err = state.Events(g.view, &g.province, "", statuslog.KindCredential, g.subject(rank))
 			return err
-		}); err != nil {
+		})
+		if err != nil {
 			return nil, err
 		}
 		if at := g.place(rank); len(entries) != 1 || entries[0].Ref != at {

@@ -93,7 +93,8 @@ func Verify(ctx context.Context, d time.Duration, format string) (*VerifyReport,
 		if err != nil {
 			return err
 		}
-		if err := r.measureFormats(ctx, s, seals.documents(names), d); err != nil || format == "" || !slices.Contains(names, "ofd") {
+		err = r.measureFormats(ctx, s, seals.documents(names), d)
+		if err != nil || format == "" || !slices.Contains(names, "ofd") {
 			return err
 		}
 		return r.measureLicences(ctx, s, seals, d)
@@ -104,7 +105,8 @@ func (r *VerifyReport) measureCodes(ctx context.Context, s *fixture, h *server, 
 	signatures := s.signatures()
 	k := newKnownKeys(signatures)
 	revoked := s.judge(s.revoked.parse())
-	if err := errors.Join(signatures[0].selfTest(), k.one[0].selfTest(), expectInvalid(revoked, verdict.CredentialRevoked), h.selfTest(s)); err != nil {
+	err := errors.Join(signatures[0].selfTest(), k.one[0].selfTest(), expectInvalid(revoked, verdict.CredentialRevoked), h.selfTest(s))
+	if err != nil {
 		return fmt.Errorf("testing the checks: %w", err)
 	}
 	var (

@@ -25,10 +25,11 @@ func TestMedian(t *testing.T) {
 
 // profiled provides the fixture of the benchmarks below, which exist for profiling.
 func profiled(b *testing.B, use func(*fixture)) {
-	if err := withFixture(b.Context(), issuers, func(s *fixture) error {
+	err := withFixture(b.Context(), issuers, func(s *fixture) error {
 		use(s)
 		return nil
-	}); err != nil {
+	})
+	if err != nil {
 		b.Fatal(err)
 	}
 }
@@ -70,10 +71,11 @@ func BenchmarkVerdict(b *testing.B) {
 		repeat(b, "raw", onAllCores(s.signatures(), (*signature).reference))
 		repeat(b, "signature", onAllCores(s.signatures(), (*signature).verify))
 		repeat(b, "process", onAllCores(s.good, s.verifyCode))
-		if err := s.withServer(func(h *server) error {
+		err := s.withServer(func(h *server) error {
 			repeat(b, "http", h.singles(s.good))
 			return nil
-		}); err != nil {
+		})
+		if err != nil {
 			b.Fatal(err)
 		}
 	})

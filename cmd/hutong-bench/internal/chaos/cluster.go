@@ -142,7 +142,8 @@ func (c *cluster) waitReady(ctx context.Context) error {
 
 // command runs hutong with the configuration of n.
 func (c *cluster) command(n *node, args ...string) error {
-	if out, err := exec.Command(c.options.Binary, append(args, "--config", n.ConfigFile)...).CombinedOutput(); err != nil {
+	out, err := exec.Command(c.options.Binary, append(args, "--config", n.ConfigFile)...).CombinedOutput()
+	if err != nil {
 		return fmt.Errorf("running hutong %s for node %s: %w: %s", strings.Join(args, " "), n.Name, err, out)
 	}
 	return nil

@@ -48,7 +48,8 @@ func runNode(file string) int {
 	if err == nil {
 		var n *hutong.Node
 		clock := func() time.Time { return time.Now().Add(ClockOf(file)) }
-		if n, err = hutong.OpenIn(hutong.Environment{Clock: clock}, cfg, slog.New(slog.NewJSONHandler(os.Stderr, nil)).With("node", cfg.Node)); err == nil {
+		n, err = hutong.OpenIn(hutong.Environment{Clock: clock}, cfg, slog.New(slog.NewJSONHandler(os.Stderr, nil)).With("node", cfg.Node))
+		if err == nil {
 			err = n.Run(ctx)
 		}
 	}

@@ -75,10 +75,11 @@ func newLiar(c *cluster, n *node) (*liar, error) {
 		}
 	}
 	n.Config.Cluster.Listen = withIP(n.member().Address, behindHost)
-	if err := n.host.Do(func() (err error) {
+	err := n.host.Do(func() (err error) {
 		l.listener, err = net.Listen("tcp", n.member().Address)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return nil, err
 	}
 	l.open.Go(l.accept)

@@ -76,7 +76,8 @@ func (c *cluster) restore(ctx context.Context, e finalLog) error {
 		if err := errors.Join(os.RemoveAll(n.DataDir()), n.configure()); err != nil {
 			return err
 		}
-		if err := c.command(n, "backup", "restore", "--no-other-province", "--members", strings.Join(members, ","), b.file); err != nil {
+		err := c.command(n, "backup", "restore", "--no-other-province", "--members", strings.Join(members, ","), b.file)
+		if err != nil {
 			return fmt.Errorf("%w: %w", ErrWrong, err)
 		}
 		n.shown.Store(b.size)

@@ -41,7 +41,8 @@ func MountSmall(dir string, size int64) (unmount func() error, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	if err := unix.Mount("tmpfs", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, fmt.Sprintf("size=%d,mode=0700", size)); err != nil {
+	err = unix.Mount("tmpfs", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV, fmt.Sprintf("size=%d,mode=0700", size))
+	if err != nil {
 		return nil, fmt.Errorf("mounting a small file system: %w: %w", ErrUnavailable, err)
 	}
 	return sync.OnceValue(func() error { return unix.Unmount(dir, unix.MNT_DETACH) }), nil

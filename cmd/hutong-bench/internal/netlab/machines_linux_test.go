@@ -152,7 +152,8 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 
 	h.add(5)
 	h.add(6)
-	if _, err := h.try(5, "backup", "restore", "--config", config(5), "--no-other-province", "sh.backup"); err == nil || !strings.Contains(err.Error(), "--members") {
+	_, err := h.try(5, "backup", "restore", "--config", config(5), "--no-other-province", "sh.backup")
+	if err == nil || !strings.Contains(err.Error(), "--members") {
 		t.Errorf("restoring a node that the backup does not know = %v, want an error that names --members", err)
 	}
 	for _, i := range []int{5, 6} {

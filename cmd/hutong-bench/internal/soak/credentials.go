@@ -164,16 +164,18 @@ func (w *world) work(ctx context.Context, m *member) error {
 
 // push sends a batch to any node, and repeats it while the cluster is unavailable.
 func (w *world) push(ctx context.Context, m *member, events []statuslog.Event) error {
-	if err := w.retry(ctx, "a leader in "+string(m.Code), func(ctx context.Context) error {
+	err := w.retry(ctx, "a leader in "+string(m.Code), func(ctx context.Context) error {
 		_, err := m.cluster().Leader(ctx)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
-	_, err := m.authority.Push(events, w.now(), func(signed []byte) error {
+	_, err = m.authority.Push(events, w.now(), func(signed []byte) error {
 		return authority.Outcome(w.retry(ctx, "a receipt of "+string(m.Code), func(ctx context.Context) error {
 			receipt, err := pick(m.awake()).Client.PushBatch(ctx, m.token, signed)
-			if p, ok := errors.AsType[*client.ProblemError](err); ok && p.Status < http.StatusInternalServerError && !client.IsBusy(err) {
+			p, ok := errors.AsType[*client.ProblemError](err)
+			if ok && p.Status < http.StatusInternalServerError && !client.IsBusy(err) {
 				return localnet.Permanent(err)
 			}
 			m.written = receipt.Index

@@ -129,7 +129,8 @@ func (w *world) raiseFormat(ctx context.Context) error {
 func (w *world) newEpoch(ctx context.Context) error {
 	m := w.members[1]
 	log := m.servers[0].province(m.Code).Log
-	if _, err := w.coordinator.NewEpoch(m.Code, national.LogState{Size: log.Size, Root: log.Root}, w.now()); err != nil {
+	_, err := w.coordinator.NewEpoch(m.Code, national.LogState{Size: log.Size, Root: log.Root}, w.now())
+	if err != nil {
 		return err
 	}
 	w.change(func() { m.recovering = true })
@@ -165,7 +166,8 @@ func (w *world) restore(context.Context) error {
 			return err
 		}
 		cfg.Keys.Passphrase = s.Config.Keys.Passphrase
-		if _, err := node.Restore(cfg, bytes.NewReader(m.backup), repair.RestoreOptions{}, slog.New(slog.DiscardHandler)); err != nil {
+		_, err = node.Restore(cfg, bytes.NewReader(m.backup), repair.RestoreOptions{}, slog.New(slog.DiscardHandler))
+		if err != nil {
 			return err
 		}
 		return s.start()

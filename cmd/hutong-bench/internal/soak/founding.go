@@ -43,7 +43,8 @@ func (w *world) found(ctx context.Context) (err error) {
 	since := w.now().Add(time.Duration(w.Days*9/10-anchorDays) * day)
 	policy := national.Policy{Clocks: national.Clocks{HeadInterval: 3600, MaxHeadAge: maxHeadDays * 86400, Grace: 86400}, Skew: 3600, FormatVersion: 1}
 	options := coordinator.Options{Operator: "Hutong soak", Policy: policy, Since: since}
-	if w.coordinator, err = founding.CreateCoordinator(filepath.Join(w.Dir, "national"), w.protector, options, w.now); err != nil {
+	w.coordinator, err = founding.CreateCoordinator(filepath.Join(w.Dir, "national"), w.protector, options, w.now)
+	if err != nil {
 		return err
 	}
 	for _, code := range codes[:w.Provinces] {
@@ -70,7 +71,8 @@ func (w *world) admit(code trust.Province, since trust.Time) (err error) {
 		n := &localnet.Node{Binary: w.Binary}
 		m.servers = append(m.servers, &server{Node: n, profiles: freeports.Address(), old: len(w.members) > 0})
 	}
-	if m.Province, err = w.coordinator.CreateProvince(filepath.Join(w.Dir, string(code)), w.protector, code, nodes); err != nil {
+	m.Province, err = w.coordinator.CreateProvince(filepath.Join(w.Dir, string(code)), w.protector, code, nodes)
+	if err != nil {
 		return err
 	}
 	w.members = append(w.members, m)
@@ -89,7 +91,8 @@ func (w *world) launch(m *member, since trust.Time) (err error) {
 		return err
 	}
 	a := m.authority.Request
-	if m.forger, err = authority.Create(filepath.Join(m.Dir(), "forger"), w.protector, m.Code, a.Authority, a.Name, a.ID); err != nil {
+	m.forger, err = authority.Create(filepath.Join(m.Dir(), "forger"), w.protector, m.Code, a.Authority, a.Name, a.ID)
+	if err != nil {
 		return err
 	}
 	if m.token, err = access.AddToken(m.TokensFile(), "issuer", a.Authority); err != nil {

@@ -131,7 +131,8 @@ func TestKeysAreGuarded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := a.Issue(authority.Claims{Type: licence, Issued: now}); !errors.Is(err, keyfile.ErrExposed) || !strings.Contains(err.Error(), "chmod 600") {
+	_, _, err = a.Issue(authority.Claims{Type: licence, Issued: now})
+	if !errors.Is(err, keyfile.ErrExposed) || !strings.Contains(err.Error(), "chmod 600") {
 		t.Errorf("Issue with an exposed key = %v, want ErrExposed and the remedy", err)
 	}
 }
@@ -217,7 +218,8 @@ func TestPush(t *testing.T) {
 	if last, err := again.Last(); last != 3 || err != nil {
 		t.Errorf("Last() after a new start = %d, %v, want 3", last, err)
 	}
-	if kept, err := os.ReadFile(filepath.Join(dir, "batches/000002.cose")); err != nil || !bytes.Equal(kept, c.taken[1]) {
+	kept, err := os.ReadFile(filepath.Join(dir, "batches/000002.cose"))
+	if err != nil || !bytes.Equal(kept, c.taken[1]) {
 		t.Errorf("batches/000002.cose is not what was sent (%v)", err)
 	}
 }

@@ -34,7 +34,8 @@ func (a *Authority) PushEvents(events []api.Event, send func(key string, in api.
 	path := filepath.Join(a.dir, eventsFile)
 	now := unsignedRequest{Key: client.NewKey(), Events: api.Events{Authority: a.Authority, Events: events}}
 	before, err := a.resendRequest(send)
-	if resent = before != nil; err != nil || (resent && reflect.DeepEqual(before.Events[:min(len(events), len(before.Events))], events)) {
+	resent = before != nil
+	if err != nil || (resent && reflect.DeepEqual(before.Events[:min(len(events), len(before.Events))], events)) {
 		return resent, err
 	}
 	if err := keydir.WriteJSON(path, now); err != nil {

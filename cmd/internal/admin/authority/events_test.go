@@ -72,7 +72,8 @@ func TestPushEvents(t *testing.T) {
 	if _, err := ask(loaded, "valid"); !errors.Is(err, lost) {
 		t.Fatalf("Ask() = %v, want the unknown outcome", err)
 	}
-	if resent, err := ask(loaded, "valid"); !resent || err != nil || len(outcomes) != 0 || all[len(all)-1] != all[len(all)-2] {
+	resent, err := ask(loaded, "valid")
+	if !resent || err != nil || len(outcomes) != 0 || all[len(all)-1] != all[len(all)-2] {
 		t.Errorf("Ask(the very same) = %v, %v after %+v, want the same sent again and nothing else", resent, err, all)
 	}
 }

@@ -119,7 +119,8 @@ func (a *Authority) archive(number uint64, signed []byte) error {
 			return err
 		}
 		sum := sm3.Sum(before)
-		if err := keydir.Write(fmt.Sprintf("%s-%x.cose", strings.TrimSuffix(path, ".cose"), sum[:4]), before); err != nil {
+		err = keydir.Write(fmt.Sprintf("%s-%x.cose", strings.TrimSuffix(path, ".cose"), sum[:4]), before)
+		if err != nil {
 			return err
 		}
 	}

@@ -48,7 +48,8 @@ func TestResendEvents(t *testing.T) {
 	for i, e := range []api.Event{
 		{Reason: "logged"}, {Reason: "first"}, {Reason: "rejected"}, {Corrects: &api.Position{Position: 2}}, {Reason: "second"},
 	} {
-		if err := a.KeepEvents([]api.Event{e}, api.Receipt{Digest: sm3.Sum([]byte(e.Reason)), Recorded: keptFrom + trust.Time(i)}); err != nil {
+		err := a.KeepEvents([]api.Event{e}, api.Receipt{Digest: sm3.Sum([]byte(e.Reason)), Recorded: keptFrom + trust.Time(i)})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -62,7 +63,8 @@ func TestResendEvents(t *testing.T) {
 	}
 	log.broken = false
 	for _, want := range []int{3, 0} {
-		if sent, err := a.ResendEvents(log); sent != want || strings.Count(fmt.Sprint(err), ".json was not resent") != 2 {
+		sent, err := a.ResendEvents(log)
+		if sent != want || strings.Count(fmt.Sprint(err), ".json was not resent") != 2 {
 			t.Errorf("ResendEvents() = %d, %v, want %d and two files named", sent, err, want)
 		}
 	}

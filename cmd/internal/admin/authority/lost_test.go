@@ -38,7 +38,8 @@ func TestPushRestoresWhatTheClusterLost(t *testing.T) {
 		if want := []uint64{1, 2, 3}[left:]; !reflect.DeepEqual(done.Restored, want) {
 			t.Errorf("Push to a cluster with %d of 3 batches restored %v, want %v", left, done.Restored, want)
 		}
-		if again, err := a.Push(revocation(5, now), now, c.send); err != nil || again.Number != 5 || again.Restored != nil {
+		again, err := a.Push(revocation(5, now), now, c.send)
+		if err != nil || again.Number != 5 || again.Restored != nil {
 			t.Errorf("next Push = %+v, %v, want number 5 and nothing restored", again, err)
 		}
 	}
@@ -70,7 +71,8 @@ func TestPushNamesMissingCopies(t *testing.T) {
 	if err := os.Rename(second, away); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := a.Push(revocation(4, now), now, c.send); err == nil || !strings.Contains(err.Error(), "lost batches 2 to 3") || !strings.Contains(err.Error(), "no copy of 2;") {
+	_, err := a.Push(revocation(4, now), now, c.send)
+	if err == nil || !strings.Contains(err.Error(), "lost batches 2 to 3") || !strings.Contains(err.Error(), "no copy of 2;") {
 		t.Errorf("Push without a copy of batch 2 = %v, want an error that names it", err)
 	}
 	if len(c.taken) != 1 {
@@ -97,7 +99,8 @@ func TestLostBatchesOfAClosedKey(t *testing.T) {
 	if err != nil || done.Number != 4 || !reflect.DeepEqual(done.Restored, []uint64{2, 3}) || len(c.taken) != 4 {
 		t.Fatalf("Push = %+v, %v with %d taken, want 2 and 3 signed anew, then 4", done, err, len(c.taken))
 	}
-	if batch, err := statuslog.ReadBatch(c.taken[1]); err != nil || !reflect.DeepEqual(batch.Events, revocation(2, now)) {
+	batch, err := statuslog.ReadBatch(c.taken[1])
+	if err != nil || !reflect.DeepEqual(batch.Events, revocation(2, now)) {
 		t.Errorf("batch 2 = %+v, %v, want the events that it had", batch, err)
 	}
 }

@@ -50,10 +50,12 @@ func TestRefusedStatementIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.fault = authority.Outcome(&client.ProblemError{Problem: api.Problem{Status: 422, Code: "from-future"}})
-	if _, err := a.Push(revocation(2, now), now, c.send); err == nil || !strings.Contains(err.Error(), "refused-000001.cose") {
+	_, err = a.Push(revocation(2, now), now, c.send)
+	if err == nil || !strings.Contains(err.Error(), "refused-000001.cose") {
 		t.Errorf("Push of a batch from the future = %v, want an error that names the file", err)
 	}
-	if kept, err := os.ReadFile(filepath.Join(dir, "outbox", "refused-000001.cose")); err != nil || !bytes.Equal(kept, lies) {
+	kept, err := os.ReadFile(filepath.Join(dir, "outbox", "refused-000001.cose"))
+	if err != nil || !bytes.Equal(kept, lies) {
 		t.Errorf("the refused batch: %v, want it as it was", err)
 	}
 	if done, err := a.Push(revocation(3, now), now, c.send); err != nil || done.Resent != 0 || len(c.taken) != 1 {

@@ -118,7 +118,8 @@ func (r sealRow) event() (none statuslog.Event, err error) {
 		return none, fmt.Errorf("invalidType %.20q, want 0, 1, 2 or none", e.SourceCode)
 	}
 	for _, layout := range []string{time.DateTime, time.RFC3339, "2006/1/2 15:04:05", "2006/1/2 15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, strings.TrimSpace(string(r.Time)), trust.China); err == nil && t.Year() > 1970 {
+		t, err := time.ParseInLocation(layout, strings.TrimSpace(string(r.Time)), trust.China)
+		if err == nil && t.Year() > 1970 {
 			e.Effective = trust.TimeOf(t)
 			return e, nil
 		}

@@ -107,7 +107,8 @@ func (in *installation) admitDataHome() error {
 	}
 	entries, err := os.ReadDir(in.DataHome)
 	for _, e := range entries {
-		if name := e.Name(); name != "lost+found" && name != "data" && !strings.HasPrefix(name, "data.") && !strings.HasPrefix(name, "data-") {
+		name := e.Name()
+		if name != "lost+found" && name != "data" && !strings.HasPrefix(name, "data.") && !strings.HasPrefix(name, "data-") {
 			return fmt.Errorf("%s has other files, such as %s; use --data-dir %s", in.DataHome, name, filepath.Join(in.DataHome, "hutong"))
 		}
 	}

@@ -183,7 +183,8 @@ func (in *installation) keepEdits() error {
 		if !stays {
 			in.Removed = append(in.Removed, name)
 		}
-		if installed := in.old != nil && slices.Contains(in.old.Digests, File{name, sm3.Sum(content)}); !installed && !bytes.Equal(content, next) {
+		installed := in.old != nil && slices.Contains(in.old.Digests, File{name, sm3.Sum(content)})
+		if !installed && !bytes.Equal(content, next) {
 			in.Edited, edits[name] = append(in.Edited, name), content
 		}
 	}

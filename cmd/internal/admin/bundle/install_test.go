@@ -183,7 +183,8 @@ func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
 	if err := cfg.Source.Signed.Remember(); err != nil {
 		t.Fatal(err)
 	}
-	if done = trusttest.Must(packed(t, func(b *Bundle) { b.Serial++ }).Install(at)); done.Pin != "" || keydir.Exists(cfg.SerialsFile()) {
+	done = trusttest.Must(packed(t, func(b *Bundle) { b.Serial++ }).Install(at))
+	if done.Pin != "" || keydir.Exists(cfg.SerialsFile()) {
 		t.Errorf("an unsigned bundle left the pin %q or the serials", done.Pin)
 	}
 }
@@ -197,7 +198,8 @@ func TestLinksAreNotFollowed(t *testing.T) {
 			t.Skip("no links here")
 		}
 		before := filesOf(outside)
-		if _, err := packed(t, nil).Install(at); err == nil || !strings.Contains(err.Error(), "link") || !maps.Equal(before, filesOf(outside)) {
+		_, err := packed(t, nil).Install(at)
+		if err == nil || !strings.Contains(err.Error(), "link") || !maps.Equal(before, filesOf(outside)) {
 			t.Errorf("Install() with a linked %s = %v, want a refusal that changes nothing outside", name, err)
 		}
 	}
@@ -209,7 +211,8 @@ func TestLostFileStopsTheNode(t *testing.T) {
 	trusttest.Must(b.Install(at))
 	trusttest.Must(0, os.Remove(filepath.Join(at.Dir, "storage-1.pem")))
 	file := filepath.Join(at.Dir, config.File)
-	if _, err := config.LoadChecked(file); err == nil || !strings.Contains(err.Error(), "storage-1.pem of the installed bundle is missing") {
+	_, err := config.LoadChecked(file)
+	if err == nil || !strings.Contains(err.Error(), "storage-1.pem of the installed bundle is missing") {
 		t.Errorf("LoadChecked() = %v, want the missing file named", err)
 	}
 	trusttest.Must(b.Install(at))

@@ -17,7 +17,8 @@ var manifest = string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/
 func TestManifestWithoutKeyServer(t *testing.T) {
 	b := &Bundle{Manifest: Manifest{Name: "node-1"}, Files: map[string][]byte{config.PeerKey: []byte("-----BEGIN HUTONG WRAPPED KEY-----")}}
 	cfg := &config.Config{Federation: config.Federation{Listen: "0.0.0.0:7200"}}
-	if err := trusttest.Must(ReadDeployment([]byte(manifest))).check(b, cfg); err == nil || !strings.Contains(err.Error(), config.KeyServerSocket) {
+	err := trusttest.Must(ReadDeployment([]byte(manifest))).check(b, cfg)
+	if err == nil || !strings.Contains(err.Error(), config.KeyServerSocket) {
 		t.Errorf("check() = %v, want a refusal that names the socket", err)
 	}
 	mounted := strings.Replace(manifest, "mountPath: /run/hutong,", "mountPath: /run/hutong-keys/,", 1)

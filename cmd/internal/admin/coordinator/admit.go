@@ -134,7 +134,8 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 
 // caCertificate returns the certificate of the province's CA key: held, unless the key or the root has changed or it is due.
 func (c *Coordinator) caCertificate(r *province.Request, held []byte, protector keyfile.Protector, since, now trust.Time) ([]byte, error) {
-	if ca, err := certs.Parse(held); err == nil && bytes.Equal(ca.RawSPKI, r.CAKey.Bytes()) && ca.Issuer() == c.root.Subject() && !due(ca, now) {
+	ca, err := certs.Parse(held)
+	if err == nil && bytes.Equal(ca.RawSPKI, r.CAKey.Bytes()) && ca.Issuer() == c.root.Subject() && !due(ca, now) {
 		return held, nil
 	}
 	key, err := keyfile.LoadSM2(filepath.Join(c.dir, rootKey), protector)

@@ -37,7 +37,8 @@ func TestReadTypes(t *testing.T) {
 		header + "T1,???,部,\n":              "has changed it",
 		header + "T1,证,部,perhaps\nT2,,部,\n": "row 3",
 	} {
-		if got, err := coordinator.ReadTypes([]byte(file), nil); got != nil || err == nil || !strings.Contains(err.Error(), want) {
+		got, err := coordinator.ReadTypes([]byte(file), nil)
+		if got != nil || err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("ReadTypes(%q) = %v, %v, want an error with %q", file, got, err, want)
 		}
 	}

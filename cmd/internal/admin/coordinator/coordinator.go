@@ -111,7 +111,8 @@ func Create(dir string, protector keyfile.Protector, o Options, now trust.Time) 
 // makeDirectory accepts a directory with input files, or with the keys of an interrupted Create.
 func makeDirectory(dir string, ownRoot bool) error {
 	has := func(name string) bool { return keydir.Exists(filepath.Join(dir, name)) }
-	if published, _ := os.ReadDir(filepath.Join(dir, "published")); len(published) > 0 || has(draftFile) || has(newestFile) {
+	published, _ := os.ReadDir(filepath.Join(dir, "published"))
+	if len(published) > 0 || has(draftFile) || has(newestFile) {
 		return fmt.Errorf("creating directory %s: %w", dir, keydir.ErrNotEmpty)
 	}
 	if ownRoot && has(rootCertificate) && !has(rootKey) {
@@ -175,7 +176,8 @@ func Load(dir string) (*Coordinator, error) {
 }
 
 func (c *Coordinator) load() (err error) {
-	if path := filepath.Join(c.dir, rootCertificate); keydir.Exists(path) || keydir.Exists(filepath.Join(c.dir, rootKey)) {
+	path := filepath.Join(c.dir, rootCertificate)
+	if keydir.Exists(path) || keydir.Exists(filepath.Join(c.dir, rootKey)) {
 		chain, err := keydir.Parse(path, certs.ParseFile)
 		if err != nil {
 			return err

@@ -147,7 +147,8 @@ func TestSuccession(t *testing.T) {
 	c, dir := create(t)
 	admit(t, c, request(t, "310000"))
 	sign(t, c, 2, now)
-	if _, err := c.Admit(request(t, "330000"), coordinator.Terms{}, protector, now); !errors.Is(err, signing.ErrPending) {
+	_, err := c.Admit(request(t, "330000"), coordinator.Terms{}, protector, now)
+	if !errors.Is(err, signing.ErrPending) {
 		t.Errorf("Admit while a list is being signed = %v, want ErrPending", err)
 	}
 	if err := c.Discard(false); !errors.Is(err, signing.ErrComplete) {
@@ -193,7 +194,8 @@ func TestChange(t *testing.T) {
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Change("330000", coordinator.Change{Status: national.Suspended}, now); codeOf(err) != trust.UnknownProvince {
+	_, err := c.Change("330000", coordinator.Change{Status: national.Suspended}, now)
+	if codeOf(err) != trust.UnknownProvince {
 		t.Errorf("Change(no member) = %v, want %s", err, trust.UnknownProvince)
 	}
 	if _, err := c.Change("310000", coordinator.Change{Status: national.Withdrawn}, now); err == nil {
@@ -222,13 +224,15 @@ func TestChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	p, _ := d.Province("310000")
-	if status, _, _ := p.StatusAt(now + 1); status != national.Suspended || p.Status != national.Withdrawn || *p.LastHead != *head {
+	status, _, _ := p.StatusAt(now + 1)
+	if status != national.Suspended || p.Status != national.Withdrawn || *p.LastHead != *head {
 		t.Errorf("entry = %+v, want suspended, then withdrawn with its last head", p)
 	}
 	if err := c.Published(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Change("310000", coordinator.Change{Status: national.Admitted}, now+9); codeOf(err) != trust.WrongSuccession {
+	_, err = c.Change("310000", coordinator.Change{Status: national.Admitted}, now+9)
+	if codeOf(err) != trust.WrongSuccession {
 		t.Errorf("Change(admitted after a withdrawal) = %v, want %s", err, trust.WrongSuccession)
 	}
 }
@@ -297,10 +301,12 @@ func TestSignRefuses(t *testing.T) {
 	if s, err := c.Pending(); s != nil || !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("Pending() after refusals = %+v, %v, want none", s, err)
 	}
-	if _, err := coordinator.Create(dir, protector, coordinator.Options{Operator: "x"}, now); !errors.Is(err, keydir.ErrNotEmpty) {
+	_, err := coordinator.Create(dir, protector, coordinator.Options{Operator: "x"}, now)
+	if !errors.Is(err, keydir.ErrNotEmpty) {
 		t.Errorf("Create over a directory = %v, want ErrNotEmpty", err)
 	}
-	if _, err := coordinator.Create(dir+"2", protector, coordinator.Options{Operator: "x", Keys: 2, Threshold: 3}, now); err == nil {
+	_, err = coordinator.Create(dir+"2", protector, coordinator.Options{Operator: "x", Keys: 2, Threshold: 3}, now)
+	if err == nil {
 		t.Error("Create(3 of 2) = nil, want an error")
 	}
 }

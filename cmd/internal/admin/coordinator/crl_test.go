@@ -64,7 +64,8 @@ func TestImportCRL(t *testing.T) {
 		if codeOf(err) != step.refusal || (step.refusal == "" && (err != nil || *done != step.done)) {
 			t.Fatalf("ImportCRL(%s) = %+v, %v, want %+v, %q", step.name, done, err, step.done, step.refusal)
 		}
-		if got := trusttest.Must(coordinator.Load(dir)).Draft.RevokedCertificates[0].Entries; !slices.Equal(got, step.want) {
+		got := trusttest.Must(coordinator.Load(dir)).Draft.RevokedCertificates[0].Entries
+		if !slices.Equal(got, step.want) {
 			t.Fatalf("after ImportCRL(%s) the draft has %v, want %v", step.name, got, step.want)
 		}
 	}

@@ -85,7 +85,8 @@ func TestDiscardDraft(t *testing.T) {
 	mistakes := func() {
 		t.Helper()
 		for _, code := range []trust.Province{"310000", "330000"} {
-			if _, err := c.Change(code, coordinator.Change{Status: national.Suspended, Reason: "误"}, now+1); err != nil {
+			_, err := c.Change(code, coordinator.Change{Status: national.Suspended, Reason: "误"}, now+1)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -104,7 +105,8 @@ func TestDiscardDraft(t *testing.T) {
 	}
 
 	mistakes()
-	if e, err := c.DiscardChanges("310000", now+2); err != nil || e.Status != national.Admitted || e.Epoch != 1 || len(e.History) > 0 {
+	e, err := c.DiscardChanges("310000", now+2)
+	if err != nil || e.Status != national.Admitted || e.Epoch != 1 || len(e.History) > 0 {
 		t.Errorf("DiscardChanges(310000) = %+v, %v, want the entry as published", e, err)
 	}
 	if e, err := c.DiscardChanges("440000", now+2); err != nil || e != nil {
@@ -113,7 +115,8 @@ func TestDiscardDraft(t *testing.T) {
 	if _, err := c.DiscardChanges("440000", now+2); codeOf(err) != trust.UnknownProvince {
 		t.Errorf("DiscardChanges(440000) again = %v, want %s", err, trust.UnknownProvince)
 	}
-	if got := changes(); len(got) == 0 || slices.ContainsFunc(got, func(s string) bool { return !strings.HasPrefix(s, "330000 ") }) {
+	got := changes()
+	if len(got) == 0 || slices.ContainsFunc(got, func(s string) bool { return !strings.HasPrefix(s, "330000 ") }) {
 		t.Errorf("changes = %q, want those of 330000 alone", got)
 	}
 
@@ -127,7 +130,7 @@ func TestDiscardDraft(t *testing.T) {
 	if err := c.DiscardDraft(now + 2); err != nil {
 		t.Fatal(err)
 	}
-	c, err := coordinator.Load(dir)
+	c, err = coordinator.Load(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,10 +43,12 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 		t.Fatalf("Follow() = %v, %v, want one dropped change", dropped, err)
 	}
 	next := trusttest.Must(trusttest.Must(coordinator.Load(dir)).Next(now+2, signing.DefaultDays))
-	if p := next.Provinces[0]; next.Previous != d.Digest || p.Status != national.Suspended || p.Types[0] != "*" || len(next.Provinces) != 2 || next.Policy.Skew != 7 {
+	p := next.Provinces[0]
+	if next.Previous != d.Digest || p.Status != national.Suspended || p.Types[0] != "*" || len(next.Provinces) != 2 || next.Policy.Skew != 7 {
 		t.Errorf("the next list changes %v, want the admission and the policy, after the emergency", national.Diff(&d.List, &next.List))
 	}
-	if again, err := (coordinator.Emergency{Province: "310000", Reason: "again"}).After(d, now+2, 1); again != nil || err != nil {
+	again, err := (coordinator.Emergency{Province: "310000", Reason: "again"}).After(d, now+2, 1)
+	if again != nil || err != nil {
 		t.Errorf("After() = a list or %v, want neither for a suspended province", err)
 	}
 }

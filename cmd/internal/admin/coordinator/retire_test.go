@@ -39,7 +39,8 @@ func TestRetiredHeadKeys(t *testing.T) {
 	onlyNew := change(province.KeyChange{Drop: old.ID().String()})
 	wantNone := func(what string, terms coordinator.Terms) {
 		t.Helper()
-		if a := trusttest.Must(c.Admit(onlyNew, terms, protector, now)); a.Entry.RetiredHeadKeys != nil || len(a.Retired) > 0 {
+		a := trusttest.Must(c.Admit(onlyNew, terms, protector, now))
+		if a.Entry.RetiredHeadKeys != nil || len(a.Retired) > 0 {
 			t.Errorf("%s: Admit() retires %v, want none", what, a.Entry.RetiredHeadKeys)
 		}
 		admit(t, c, both)
@@ -72,7 +73,8 @@ func TestRetiredHeadKeys(t *testing.T) {
 	if a := admit(t, c, onlyNew); len(a.Retired) > 0 {
 		t.Errorf("a routine Admit() names %v as retired, want none", a.Retired)
 	}
-	if a := trusttest.Must(c.Admit(onlyNew, coordinator.Terms{Replacing: true}, protector, issued.Add(week))); len(a.Retired) != 1 {
+	a := trusttest.Must(c.Admit(onlyNew, coordinator.Terms{Replacing: true}, protector, issued.Add(week)))
+	if len(a.Retired) != 1 {
 		t.Errorf("Admit() after a theft names %v as retired, want the old key", a.Retired)
 	}
 
@@ -102,7 +104,7 @@ func TestRetiredHeadKeys(t *testing.T) {
 		t.Fatalf("Follow() = %v, %v, want no dropped change", dropped, err)
 	}
 	trusttest.Must(c.Admit(change(province.KeyChange{Add: true}), coordinator.Terms{}, protector, at))
-	a := trusttest.Must(c.Admit(change(province.KeyChange{Drop: key.Public().ID().String()}), coordinator.Terms{}, protector, at))
+	a = trusttest.Must(c.Admit(change(province.KeyChange{Drop: key.Public().ID().String()}), coordinator.Terms{}, protector, at))
 	if a.Entry.RetiredHeadKeys != nil {
 		t.Errorf("Admit() after a compromise retires %v, want none", a.Entry.RetiredHeadKeys)
 	}

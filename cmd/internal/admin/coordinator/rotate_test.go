@@ -84,7 +84,8 @@ func TestNewEpoch(t *testing.T) {
 	if e, err := c.NewEpoch("310000", stands, now+2); err != nil || e.Epoch != 3 {
 		t.Errorf("NewEpoch() after publishing = %+v, %v, want epoch 3", e, err)
 	}
-	if _, err := c.NewEpoch("310000", national.LogState{Size: 1, Root: statuslog.EmptyRoot()}, now+2); codeOf(err) != trust.Contradiction {
+	_, err := c.NewEpoch("310000", national.LogState{Size: 1, Root: statuslog.EmptyRoot()}, now+2)
+	if codeOf(err) != trust.Contradiction {
 		t.Errorf("NewEpoch(a state that no log has) = %v, want %s", err, trust.Contradiction)
 	}
 }
@@ -133,7 +134,8 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 		name, dir string
 		want      trust.RefusalCode
 	}{{"the published key", stolen, ""}, {"the draft's key", replacement, ""}, {"another key", outsider, trust.UnknownKey}} {
-		if err := c.CheckHead("310000", signedBy(test.dir)); codeOf(err) != test.want || (err == nil) != (test.want == "") {
+		err := c.CheckHead("310000", signedBy(test.dir))
+		if codeOf(err) != test.want || (err == nil) != (test.want == "") {
 			t.Errorf("CheckHead(signed by %s) = %v, want %q", test.name, err, test.want)
 		}
 	}

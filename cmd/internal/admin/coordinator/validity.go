@@ -69,7 +69,8 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 	}
 	path := filepath.Join(c.dir, rootKey)
 	if keydir.Exists(path) {
-		if err := os.Rename(path, filepath.Join(c.dir, keydir.UnusedName(c.dir, "keys/root-retired-%d.pem", 1))); err != nil {
+		err := os.Rename(path, filepath.Join(c.dir, keydir.UnusedName(c.dir, "keys/root-retired-%d.pem", 1)))
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -35,13 +35,15 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	expired := w.Issue(pkitest.Profile{Name: first.Name, Code: first.Code, Until: time.Now().AddDate(0, -6, 0)})
 	w.seal("old", pkitest.Licence{Signer: expired})
 	os.Remove(filepath.Join(w.samples, "ca.cer"))
-	if _, rows := w.discover(); slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Consent || !strings.Contains(remarks(r), w.CA.Name) }) {
+	_, rows := w.discover()
+	if slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Consent || !strings.Contains(remarks(r), w.CA.Name) }) {
 		t.Error("without the CA a row has consent, or does not name the CA")
 	}
 	w.put("chain.p7b", must(exec.Command("openssl", "crl2pkcs7", "-nocrl", "-certfile", w.Root.File, "-certfile", w.CA.File, "-outform", "DER").Output()))
 
-	_, rows := w.discover()
-	if sheet := enrol.WriteSheet(rows, i18n.EN); bytes.Contains(sheet, []byte(pkitest.Holder)) || bytes.Contains(sheet, []byte("1.2.156.3005")) {
+	_, rows = w.discover()
+	sheet := enrol.WriteSheet(rows, i18n.EN)
+	if bytes.Contains(sheet, []byte(pkitest.Holder)) || bytes.Contains(sheet, []byte("1.2.156.3005")) {
 		t.Error("the spreadsheet has a holder's name or an identifier")
 	}
 	_, plan, err := w.load(rows)
@@ -61,11 +63,13 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	// A crash left a file whose token never counted.
 	dir := t.TempDir()
 	file := filepath.Join(dir, first.Code+".profile")
-	if err := cmp.Or(os.WriteFile(file, []byte("ht_left"), 0o644), w.p.AddProfiles(dir, must(w.p.WithoutToken(plan)))); err != nil {
+	err = cmp.Or(os.WriteFile(file, []byte("ht_left"), 0o644), w.p.AddProfiles(dir, must(w.p.WithoutToken(plan))))
+	if err != nil {
 		t.Fatal(err)
 	}
 	who, err := must(access.OpenTokens(w.p.TokensFile())).Principal(must(profile.Read(file)).Token)
-	if mode, files := must(os.Stat(file)).Mode(), len(must(os.ReadDir(dir))); err != nil || who.Authority != first.Code || mode != 0o600 || files != 2 {
+	mode, files := must(os.Stat(file)).Mode(), len(must(os.ReadDir(dir)))
+	if err != nil || who.Authority != first.Code || mode != 0o600 || files != 2 {
 		t.Errorf("token = %+v, %v, mode %v, one of %d files, want the authority's, 0600, one of 2", who, err, mode, files)
 	}
 
@@ -79,7 +83,8 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 			t.Errorf("second import of %s: new %v, warnings %v, want a listed anchor", r.Anchor.ID, r.New, r.Warnings)
 		}
 	}
-	if lacking := must(w.p.WithoutToken(plan)); err != nil || len(plan.Results) != 5 || !slices.Equal(gains, []string{otherType}) || lacking != nil {
+	lacking := must(w.p.WithoutToken(plan))
+	if err != nil || len(plan.Results) != 5 || !slices.Equal(gains, []string{otherType}) || lacking != nil {
 		t.Errorf("second import = %v, gains %v, tokens for %v, want only the new type", err, gains, lacking)
 	}
 }
@@ -136,7 +141,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 			t.Errorf("row of %s: consent %v, remarks %q, want none and %q", c.party.Name, r.Consent, remarks(r), c.says)
 		}
 	}
-	if _, _, err := w.load(rows); err != nil || len(w.p.List.Draft.Anchors) != 4 ||
+	_, _, err := w.load(rows)
+	if err != nil || len(w.p.List.Draft.Anchors) != 4 ||
 		slices.ContainsFunc(w.p.List.Draft.Anchors, func(a list.Anchor) bool { return a.IssuesType(otherType) }) {
 		t.Fatalf("import = %d anchors, %v, want the four genuine ones without the other type", len(w.p.List.Draft.Anchors), err)
 	}
@@ -167,10 +173,12 @@ func TestConformanceDiscover(t *testing.T) {
 	if slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Consent || r.Chained }) {
 		t.Error("a row has consent or a chain")
 	}
-	if remarks := fmt.Sprint(rows[0].Remarks); strings.Contains(remarks, "forg") || !strings.Contains(remarks, "national root add") {
+	remarks := fmt.Sprint(rows[0].Remarks)
+	if strings.Contains(remarks, "forg") || !strings.Contains(remarks, "national root add") {
 		t.Errorf("the remarks are %s, want the remedy and no accusation", remarks)
 	}
-	if tampered := must(enrol.Read(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, func(int) {})); tampered.Licences != 0 {
+	tampered := must(enrol.Read(t.Context(), []string{filepath.Join(dir, "tampered-invoice.ofd")}, func(int) {}))
+	if tampered.Licences != 0 {
 		t.Error("the tampered invoice counts")
 	}
 }
@@ -184,7 +192,8 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 	}
 	w.put("transcript.pdf", file.Data)
 	_, rows := w.discover()
-	if a, b := w.rowOf(rows, first, ""), w.rowOf(rows, second, ""); !a.OnlyBareFiles() || !b.OnlyBareFiles() {
+	a, b := w.rowOf(rows, first, ""), w.rowOf(rows, second, "")
+	if !a.OnlyBareFiles() || !b.OnlyBareFiles() {
 		t.Errorf("rows = %+v and %+v, want two signers of files", a, b)
 	}
 	if slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Certificate.CommonName() == "张三" }) {
@@ -205,7 +214,8 @@ func TestDiscoverPDF(t *testing.T) {
 		t.Fatalf("row = %+v, %d reasons to skip, want one sample, no type, and one remark in place of consent", r, len(s.Skipped))
 	}
 	r.Consent = true
-	if _, _, err := w.load(rows); err != nil || !slices.ContainsFunc(w.p.List.Draft.Anchors, func(a list.Anchor) bool { return a.AllowsFormat("PDF") }) {
+	_, _, err := w.load(rows)
+	if err != nil || !slices.ContainsFunc(w.p.List.Draft.Anchors, func(a list.Anchor) bool { return a.AllowsFormat("PDF") }) {
 		t.Errorf("import = %v, want an anchor for PDF", err)
 	}
 }

@@ -39,7 +39,8 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		file := w.chain(w.Issue(c.Profile))
 		i := province.ImportedAnchor{ID: "x", Name: "示例", Authority: own}
 		i.Roles, i.Types, i.Formats = []list.Role{c.role}, []string{pkitest.Type}, []string{"OFD"}
-		if _, err := w.p.List.ImportAnchor(file, i, now()); err == nil || !strings.Contains(err.Error(), c.says) || len(w.p.List.Draft.Anchors) > 0 {
+		_, err := w.p.List.ImportAnchor(file, i, now())
+		if err == nil || !strings.Contains(err.Error(), c.says) || len(w.p.List.Draft.Anchors) > 0 {
 			t.Errorf("ImportAnchor(%s) = %v, want an error with %q and no change", name, err, c.says)
 		}
 		i.Force = true
@@ -86,7 +87,8 @@ func TestRenew(t *testing.T) {
 
 	must(w.p.List.ChangeAnchor(id, province.AnchorChange{Status: list.Withdrawn, CompromisedSince: now()}, now()))
 	stolen := w.Issue(pkitest.Profile{Name: "示例", Code: code, KeyOf: ending})
-	if _, err := w.p.List.RenewAnchor(renewed.ID, w.chain(stolen), false, now()); err == nil || !strings.Contains(err.Error(), "compromised") {
+	_, err = w.p.List.RenewAnchor(renewed.ID, w.chain(stolen), false, now())
+	if err == nil || !strings.Contains(err.Error(), "compromised") {
 		t.Errorf("RenewAnchor(a compromised key) = %v, want a refusal", err)
 	}
 }

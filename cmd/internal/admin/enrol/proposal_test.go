@@ -98,7 +98,8 @@ func TestDiscoverDemandsWhatACertificateLacks(t *testing.T) {
 		_, rows := w.discover()
 		r := w.rowOf(rows, x, "")
 		r.Consent = true
-		if _, _, err := w.load(rows); r.Name != c.name || !strings.Contains(remarks(r), c.says) || (err == nil) != c.imports {
+		_, _, err := w.load(rows)
+		if r.Name != c.name || !strings.Contains(remarks(r), c.says) || (err == nil) != c.imports {
 			t.Errorf("row of %s: name %q, remarks %q, import %v, want %q, %q and success %v", x.Name, r.Name, remarks(r), err, c.name, c.says, c.imports)
 		}
 	}

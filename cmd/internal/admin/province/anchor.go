@@ -216,7 +216,8 @@ func (d *Draft) SameKey(a *list.Anchor) (ids []string) {
 	}
 	for i := range d.Anchors {
 		other := &d.Anchors[i]
-		if c, err := certs.Parse(other.Certificate); err == nil && other.ID != a.ID && c.SigningKey() == own.SigningKey() {
+		c, err := certs.Parse(other.Certificate)
+		if err == nil && other.ID != a.ID && c.SigningKey() == own.SigningKey() {
 			ids = append(ids, other.ID)
 		}
 	}

@@ -17,7 +17,8 @@ func TestAnEarlyGrantGetsACertificateInForce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c, err := certs.Parse(a.Certificate); err != nil || !c.InForce(since) || !c.InForce(now.Add(4*365*24*time.Hour)) {
+	c, err := certs.Parse(a.Certificate)
+	if err != nil || !c.InForce(since) || !c.InForce(now.Add(4*365*24*time.Hour)) {
 		t.Errorf("certificate = %+v, %v, want one from the grant until years from now", c, err)
 	}
 }

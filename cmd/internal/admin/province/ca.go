@@ -35,7 +35,8 @@ func (e *Enrollment) loadCA() error {
 	if !bytes.Equal(ca.RawSPKI, e.Request.CAKey.Bytes()) {
 		return fmt.Errorf("the CA certificate is for key %s, want %s of %s", ca.KeyID().Short(), e.Request.CAKey.ID().Short(), caKey)
 	}
-	if _, err := certs.NewPool(e.National.Roots, nil).Path(ca, certs.PathOptions{FirstIsCertificateIssuer: true}, nil); err == nil {
+	_, err = certs.NewPool(e.National.Roots, nil).Path(ca, certs.PathOptions{FirstIsCertificateIssuer: true}, nil)
+	if err == nil {
 		e.ca = ca
 	}
 	return nil

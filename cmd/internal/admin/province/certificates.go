@@ -61,7 +61,8 @@ func (c *issuer) createCAs() error {
 			return err
 		}
 		*open = func() (*clustertls.Authority, error) { return ca, nil }
-		if err := keyfile.SaveECDSA(c.p.path("keys/"+file), keyclient.RoleOfflineSecret, ca.Key, c.protector); err != nil {
+		err = keyfile.SaveECDSA(c.p.path("keys/"+file), keyclient.RoleOfflineSecret, ca.Key, c.protector)
+		if err != nil {
 			return fmt.Errorf("%s is missing; bring it back, or remove keys/%[1]s too for a new CA: %w", file, err)
 		}
 		return keydir.Write(c.p.path(file), ca.PEM())

@@ -91,7 +91,8 @@ func (p *Province) checkListStaysValid(c KeyChange, r *Request) error {
 	if p.List.Last() == nil || c.Stolen || (c.Role != national.RoleList && c.ListThreshold == 0) {
 		return nil
 	}
-	if err := p.List.Last().CheckKeys(&national.Province{Code: p.Code, ListKeys: r.ListKeys, ListThreshold: r.ListThreshold}); err != nil {
+	err := p.List.Last().CheckKeys(&national.Province{Code: p.Code, ListKeys: r.ListKeys, ListThreshold: r.ListThreshold})
+	if err != nil {
 		return trust.Refuse(trust.WrongSuccession, "trust list %d would become invalid: first publish a list signed by the remaining keys (%v)", p.List.Last().Number, err)
 	}
 	return nil

@@ -207,7 +207,8 @@ func (p *Province) inNationalList(k Key) bool {
 // KeyState returns one word for the use of k: current; earlier, if it still decrypts or verifies; requested or dropped, while the national
 // list differs from the request; or retired.
 func (p *Province) KeyState(k Key) string {
-	switch requested, listed := p.inRequest(k), p.inNationalList(k); {
+	requested, listed := p.inRequest(k), p.inNationalList(k)
+	switch {
 	case k.Mirror != "" && !keydir.Exists(p.path(k.File)): // the mirror was removed
 	case requested && !listed:
 		return "requested"

@@ -111,7 +111,8 @@ func TestRemoveNode(t *testing.T) {
 	if _, err := p.RotatePeer(gone.ID, protector); err == nil {
 		t.Error("RotatePeer() of the node that is gone = nil, want an error")
 	}
-	if written := w.install(); !slices.Equal(written, []string{configs[0], configs[2]}) || keydir.Exists(p.BundleFile("node-2")) {
+	written := w.install()
+	if !slices.Equal(written, []string{configs[0], configs[2]}) || keydir.Exists(p.BundleFile("node-2")) {
 		t.Errorf("Pack() wrote %q, want no bundle for the node that is gone", written)
 	}
 	cfg, err := config.Load(configs[2])
@@ -169,7 +170,8 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	}
 	files = slices.Delete(files, 1, 2)
 	same("after one was removed", one, three, four)
-	if _, _, err := p.MoveNode("310000-1", province.Addresses{Host: "10.9.0.1", Listen: "192.168.0.1"}, protector); err != nil {
+	_, _, err := p.MoveNode("310000-1", province.Addresses{Host: "10.9.0.1", Listen: "192.168.0.1"}, protector)
+	if err != nil {
 		t.Fatal(err)
 	}
 	same("after one moved", "310000-1 10.9.0.1:7101", three, four)
@@ -180,10 +182,12 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	if cfg.Cluster.Listen != "192.168.0.1:7101" || cfg.Federation.Listen != "192.168.0.1:7201" || cfg.API.Listen != "192.168.0.1:8101" || !cfg.Cluster.Bootstrap {
 		t.Errorf("the node that moved listens on %s, %s and %s, want 192.168.0.1 and its ports", cfg.Cluster.Listen, cfg.Federation.Listen, cfg.API.Listen)
 	}
-	if own := trusttest.Must(profile.Read(filepath.Join(p.Dir(), profile.File))); !slices.Equal(own.Nodes, p.URLs()) || own.Nodes[0] != "https://10.9.0.1:8101" {
+	own := trusttest.Must(profile.Read(filepath.Join(p.Dir(), profile.File)))
+	if !slices.Equal(own.Nodes, p.URLs()) || own.Nodes[0] != "https://10.9.0.1:8101" {
 		t.Errorf("the operator's profile names %q, want %q", own.Nodes, p.URLs())
 	}
-	if err := trusttest.Must(keydir.Parse(cfg.API.TLS.Certificate, clustertls.Parse))[0].VerifyHostname("10.9.0.1"); err != nil {
+	err = trusttest.Must(keydir.Parse(cfg.API.TLS.Certificate, clustertls.Parse))[0].VerifyHostname("10.9.0.1")
+	if err != nil {
 		t.Errorf("the HTTPS certificate of the node that moved: %v", err)
 	}
 	for _, host := range []string{"0.0.0.0", "[::1]", "10.0.0.1:7000"} {
@@ -211,7 +215,8 @@ func TestAllowListFollowsNodes(t *testing.T) {
 	}
 	trusttest.Must(p.RemoveNode("310000-2", protector))
 	want := []string{"127.0.0.0/8", "::1/128", "10.55.0.1/32", "2001:db8::4/128", "10.44.0.5/32", "10.9.0.0/16"}
-	if got := trusttest.Must(config.ParseShared([]byte(trusttest.Must(p.SharedSettings())))).API.Allow; !slices.Equal(got, want) {
+	got := trusttest.Must(config.ParseShared([]byte(trusttest.Must(p.SharedSettings())))).API.Allow
+	if !slices.Equal(got, want) {
 		t.Errorf("api.allow = %q, want %q", got, want)
 	}
 }

@@ -45,7 +45,8 @@ func TestContentOfABundle(t *testing.T) {
 	w.write(province.SettingsFile, "\ufeffnodes:\r\n  all: {log: {level: warn}}\r\n  310000-2:\r\n    log: {level: debug}\r\n  typo: {}\r\n"+
 		"stores:\r\n- {dialect: adapter, address: 'https://store.example'}\r\n")
 	trusttest.Must(w.province.ImportNational(w.signed()))
-	if _, err := w.province.Pack(protector, time.Now(), nil); err == nil || !strings.Contains(err.Error(), "store-1.token") {
+	_, err := w.province.Pack(protector, time.Now(), nil)
+	if err == nil || !strings.Contains(err.Error(), "store-1.token") {
 		t.Errorf("Pack() without the store's token = %v, want its file named", err)
 	}
 	const token = "the-token-of-the-store"
@@ -56,7 +57,8 @@ func TestContentOfABundle(t *testing.T) {
 	cfg := w.installed("node-1")
 	w.wantFiles("node-1", "audit-1.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem head-1.pem https-key.pem https.pem manifest.json "+
 		"national.json node.yaml operator-1.pem peer.pem secret-1.pem settings.json storage-1.pem store-1.token subject-1.pem")
-	if got, err := keyfile.LoadSecret(cfg.Path("store-1.token"), keyfile.Protector{Passphrase: cfg.Keys.Passphrase}); string(got) != token {
+	got, err := keyfile.LoadSecret(cfg.Path("store-1.token"), keyfile.Protector{Passphrase: cfg.Keys.Passphrase})
+	if string(got) != token {
 		t.Errorf("the store's token = %q, %v, want %q", got, err, token)
 	}
 	if second := w.installed("node-2"); cfg.Log.Level != "warn" || second.Log.Level != "debug" {
@@ -82,7 +84,8 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 		trusttest.Must(p.Rotate(kind, "", protector, now))
 	}
 	secret := p.Keys[slices.IndexFunc(p.Keys, func(k province.Key) bool { return k.Kind == province.SecretKey })]
-	if _, err := p.DroppableKind(secret.ID.Short()); err == nil || !strings.Contains(err.Error(), "secret-1.pem out of the key directory") {
+	_, err := p.DroppableKind(secret.ID.Short())
+	if err == nil || !strings.Contains(err.Error(), "secret-1.pem out of the key directory") {
 		t.Errorf("DroppableKind(the old secret) = %v, want the advice to move its file", err)
 	}
 	trusttest.Must(0, os.Remove(filepath.Join(p.Dir(), "keys/secret-1.pem"))) // destroyed
@@ -151,7 +154,8 @@ func TestBundleOfAMirror(t *testing.T) {
 		t.Errorf("PutMirror() again = %+v, want the change and the same token", got)
 	}
 	trusttest.Must(0, p.RemoveMirror("pudong"))
-	if err := p.RemoveMirror("pudong"); err != nil || keydir.Exists(p.BundleFile("pudong")) || len(trusttest.Must(p.Mirrors())) > 0 {
+	err := p.RemoveMirror("pudong")
+	if err != nil || keydir.Exists(p.BundleFile("pudong")) || len(trusttest.Must(p.Mirrors())) > 0 {
 		t.Errorf("RemoveMirror() again = %v, want no error, no bundle and no entry", err)
 	}
 	trusttest.Must(p.PutMirror(who, protector))
@@ -182,7 +186,8 @@ func TestKubernetes(t *testing.T) {
 		{"mountPath: /run/hutong,", "mountPath: /run/hut,", "no volume for /run/hutong/passphrase"},
 		{"kind: StatefulSet", "kind: Deployment", "0 StatefulSets"},
 	} {
-		if err := secrets(strings.Replace(manifest, c.from, c.to, 1)); err == nil || !strings.Contains(err.Error(), c.want) {
+		err := secrets(strings.Replace(manifest, c.from, c.to, 1))
+		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("a manifest with %q: %v, want %q", c.to, err, c.want)
 		}
 	}
@@ -190,7 +195,8 @@ func TestKubernetes(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.province = trusttest.Must(province.Load(p.Dir()))
-	if cfg := w.installed("node-2"); cfg.API.Listen != "0.0.0.0:8100" || !strings.HasPrefix(cfg.Self().Address, "hutong-1.") {
+	cfg := w.installed("node-2")
+	if cfg.API.Listen != "0.0.0.0:8100" || !strings.HasPrefix(cfg.Self().Address, "hutong-1.") {
 		t.Errorf("the second node is at %s and listens on %s, want its pod and port 8100", cfg.Self().Address, cfg.API.Listen)
 	}
 	if err := p.Place(province.Placement{}, []string{"a"}); err == nil {
@@ -215,7 +221,8 @@ func TestCreateAmongOtherFiles(t *testing.T) {
 	if err != nil {
 		t.Fatalf("Create() after an interruption = %v", err)
 	}
-	if _, err := province.Create(dir, protector, o); err == nil || trusttest.Must(province.Load(dir)).Digest != p.Digest {
+	_, err = province.Create(dir, protector, o)
+	if err == nil || trusttest.Must(province.Load(dir)).Digest != p.Digest {
 		t.Errorf("Create() in a key directory = %v, want a refusal that changes nothing", err)
 	}
 	if text := trusttest.Must(os.ReadFile(filepath.Join(dir, config.NationalFile))); string(text) != "unrelated" {

@@ -54,11 +54,13 @@ func TestNodesCanBeLoaded(t *testing.T) {
 		}
 	}
 	c, _ := config.Load(written[1])
-	if got := c.Cluster.Members[1]; got.Address != "node2.sh.example:7100" || c.Federation.Listen != "node2.sh.example:7200" ||
+	got := c.Cluster.Members[1]
+	if got.Address != "node2.sh.example:7100" || c.Federation.Listen != "node2.sh.example:7200" ||
 		w.province.State.Nodes[1].Multiaddr() != "/dns/node2.sh.example/tcp/7200" || c.API.Listen != "node2.sh.example:8100" {
 		t.Errorf("second member = %+v with API %s, want ports 7100, 7200 and 8100 of its host", got, c.API.Listen)
 	}
-	if got := c.Cluster.Members[2]; got.Address != "[2001:db8::3]:7100" || w.province.State.Nodes[2].Multiaddr() != "/ip6/2001:db8::3/tcp/7200" {
+	got = c.Cluster.Members[2]
+	if got.Address != "[2001:db8::3]:7100" || w.province.State.Nodes[2].Multiaddr() != "/ip6/2001:db8::3/tcp/7200" {
 		t.Errorf("third member = %+v, want an IPv6 address in brackets", got)
 	}
 
@@ -113,7 +115,8 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	w := newWorld(t, province.Options{ListKeys: 3, ListThreshold: 2}, licence)
 	w.join()
 	raw, a := w.issuer("310000-police-1")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now); err != nil {
+	_, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	if err != nil {
 		t.Fatal(err)
 	}
 	preview, err := w.province.List.Preview(now, 7)
@@ -126,7 +129,8 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), protector, now, 7); err != nil || s.Complete {
 		t.Fatalf("ListSign(key 3) = %+v, %v, want 1 of 2", s, err)
 	}
-	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), protector, now, 7); err != nil || s.Signatures != 1 || !s.Again {
+	s, err := w.province.List.Sign(w.province.ListKeyFile(2), protector, now, 7)
+	if err != nil || s.Signatures != 1 || !s.Again {
 		t.Errorf("ListSign(key 3) again = %+v, %v, want still 1 of 2", s, err)
 	}
 	if _, err := w.province.List.ToPublish(); codeOf(err) != trust.ThresholdMissed {
@@ -158,7 +162,8 @@ func TestAnAnchorThatCounts(t *testing.T) {
 func TestAnchorAddWarnsEarly(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
 	raw, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now); !errors.Is(err, province.ErrNoNational) {
+	_, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	if !errors.Is(err, province.ErrNoNational) {
 		t.Errorf("AnchorAdd without a national list = %v, want ErrNoNational", err)
 	}
 	w.join()
@@ -173,21 +178,24 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 		{"an unknown coverage", province.AnchorGrant{Types: []string{licence}, Coverage: "some"}, "coverage"},
 		{"an unknown format", province.AnchorGrant{Types: []string{licence}, Formats: []string{"DOCX"}}, "want HT1"},
 	} {
-		if _, err := w.province.List.AddAnchor(raw, test.grant, protector, now); err == nil || !strings.Contains(err.Error(), test.want) {
+		_, err := w.province.List.AddAnchor(raw, test.grant, protector, now)
+		if err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("AnchorAdd(%s) = %v, want an error with %q", test.name, err, test.want)
 		}
 	}
 	if len(w.province.List.Draft.Anchors) != 0 {
 		t.Errorf("refused anchors left %d in the draft", len(w.province.List.Draft.Anchors))
 	}
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{"other"}, Force: true}, protector, now); err != nil {
+	_, err = w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{"other"}, Force: true}, protector, now)
+	if err != nil {
 		t.Fatalf("AnchorAdd(forced) = %v", err)
 	}
 	preview, err := w.province.List.Preview(now, 7)
 	if err != nil || len(preview.Warnings) != 1 || !strings.Contains(preview.Warnings[0].String(), ": "+string(trust.OverClaim)+": ") {
 		t.Errorf("Preview(forced) = %+v, %v, want the anchor among the refused", preview, err)
 	}
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now); err == nil || !strings.Contains(err.Error(), "another id") {
+	_, err = w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	if err == nil || !strings.Contains(err.Error(), "another id") {
 		t.Errorf("AnchorAdd(same id) = %v, want an error with the remedy", err)
 	}
 }
@@ -196,7 +204,8 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	raw, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now); err != nil {
+	_, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	if err != nil {
 		t.Fatal(err)
 	}
 	draft := &w.province.List.Draft.Anchors
@@ -221,17 +230,20 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	raw, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Since: now - 1000}, protector, now); err != nil {
+	_, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Since: now - 1000}, protector, now)
+	if err != nil {
 		t.Fatal(err)
 	}
 	first := w.sign(1, now)
-	if _, err := w.province.List.ChangeAnchor("nobody", province.AnchorChange{Status: list.Withdrawn}, now); err == nil || !strings.Contains(err.Error(), "police") {
+	_, err = w.province.List.ChangeAnchor("nobody", province.AnchorChange{Status: list.Withdrawn}, now)
+	if err == nil || !strings.Contains(err.Error(), "police") {
 		t.Errorf("AnchorChange(nobody) = %v, want an error that names the ids there are", err)
 	}
 	if _, err := w.province.List.ChangeAnchor("police", province.AnchorChange{Status: list.Granted}, now); err == nil {
 		t.Error("AnchorChange(granted → granted) = nil, want an error")
 	}
-	if _, err := w.province.List.ChangeAnchor("police", province.AnchorChange{Status: list.Withdrawn, Since: now - 1000}, now); err == nil {
+	_, err = w.province.List.ChangeAnchor("police", province.AnchorChange{Status: list.Withdrawn, Since: now - 1000}, now)
+	if err == nil {
 		t.Error("AnchorChange(since the grant itself) = nil, want an error")
 	}
 	for _, c := range []province.AnchorChange{
@@ -266,14 +278,16 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 
 func TestListLifecycle(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), protector, now, 7); !errors.Is(err, province.ErrNoNational) {
+	_, err := w.province.List.Sign(w.province.ListKeyFile(0), protector, now, 7)
+	if !errors.Is(err, province.ErrNoNational) {
 		t.Errorf("ListSign without a national list = %v, want ErrNoNational", err)
 	}
 	w.join()
 	if _, err := w.province.List.ToPublish(); !errors.Is(err, signing.ErrNothingPending) {
 		t.Errorf("ToPublish of nothing = %v, want ErrNothingPending", err)
 	}
-	if _, err := w.province.List.Sign(filepath.Join(w.province.Dir(), "keys/head-1.pem"), protector, now, 7); codeOf(err) != trust.UnknownKey {
+	_, err = w.province.List.Sign(filepath.Join(w.province.Dir(), "keys/head-1.pem"), protector, now, 7)
+	if codeOf(err) != trust.UnknownKey {
 		t.Errorf("ListSign(head key) = %v, want %s", err, trust.UnknownKey)
 	}
 	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), protector, now, 7); err != nil {
@@ -287,7 +301,8 @@ func TestListLifecycle(t *testing.T) {
 		t.Errorf("Pending() after a new start = %+v, %v, want a complete list", s, err)
 	}
 	raw, _ := w.issuer("police")
-	if _, err := p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now); err != nil || p.List.IsDraft(p.List.Newest()) {
+	_, err = p.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	if err != nil || p.List.IsDraft(p.List.Newest()) {
 		t.Errorf("AddAnchor while a list is being signed = %v, want a draft that differs from that list", err)
 	}
 	if err := p.List.Discard(false); !errors.Is(err, signing.ErrComplete) {
@@ -312,10 +327,12 @@ func TestOperatorSigns(t *testing.T) {
 	d := w.sign(1, now)
 	operator := d.OperatorStatusKeys[0].Key.ID()
 	counter := statuslog.NewCounter(&d.List)
-	if err := counter.CheckSigner(statuslog.LeafMeta{Province: d.Province, KeyID: operator, Authority: police, Operator: true}); err != nil {
+	err = counter.CheckSigner(statuslog.LeafMeta{Province: d.Province, KeyID: operator, Authority: police, Operator: true})
+	if err != nil {
 		t.Errorf("CheckSigner(operator) = %v", err)
 	}
-	if err := counter.CheckSigner(statuslog.LeafMeta{Province: d.Province, KeyID: a.StatusKey.ID(), Authority: police}); codeOf(err) != trust.UnknownKey {
+	err = counter.CheckSigner(statuslog.LeafMeta{Province: d.Province, KeyID: a.StatusKey.ID(), Authority: police})
+	if codeOf(err) != trust.UnknownKey {
 		t.Errorf("CheckSigner(the authority's own) = %v, want %s", err, trust.UnknownKey)
 	}
 }

@@ -29,7 +29,8 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 		if _, err := pool.Path(old, certs.PathOptions{At: now, FirstIsCertificateIssuer: true}, nil); err != nil {
 			t.Errorf("Path(the old CA, at the founding) = %v", err)
 		}
-		if _, err := pool.Path(old, certs.PathOptions{At: now + 14*year, FirstIsCertificateIssuer: true, Renewed: true}, nil); err != nil {
+		_, err := pool.Path(old, certs.PathOptions{At: now + 14*year, FirstIsCertificateIssuer: true, Renewed: true}, nil)
+		if err != nil {
 			t.Errorf("Path(the renewal of the old CA, after 14 years) = %v", err)
 		}
 	}

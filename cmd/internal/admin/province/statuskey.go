@@ -80,7 +80,8 @@ func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Tim
 		return nil, trust.Refuse(trust.UnknownKey, "the request is not signed with the credential key of anchor %s; a new credential key needs a new anchor. If the authority seals with a key of its own, ask it for the request's digest by telephone, and pass --digest", r.ID)
 	}
 	key := list.StatusKey{Key: r.StatusKey}
-	if at := slices.IndexFunc(a.StatusKeys, func(k list.StatusKey) bool { return k.Key.Equal(r.StatusKey) && k.Until == nil }); at >= 0 {
+	at := slices.IndexFunc(a.StatusKeys, func(k list.StatusKey) bool { return k.Key.Equal(r.StatusKey) && k.Until == nil })
+	if at >= 0 {
 		return &StatusKey{StatusKey: &a.StatusKeys[at], Anchor: a.ID}, nil // the command was repeated
 	}
 	a.StatusKeys = append(a.StatusKeys, key)

@@ -16,7 +16,8 @@ func TestAddStatusKeyRefuses(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	listed, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(listed, province.AnchorGrant{Types: []string{licence}}, protector, now); err != nil {
+	_, err := w.province.List.AddAnchor(listed, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	if err != nil {
 		t.Fatal(err)
 	}
 	unlisted, _ := w.issuer("police-2")
@@ -65,7 +66,8 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 	if err := after.CheckKeeps(before); err != nil {
 		t.Errorf("CheckKeeps = %v, want no error", err)
 	}
-	if got := after.OperatorStatusKeys; len(got) != 2 || covers(got[0], 7) || !covers(got[0], 6) || !holds(got[1], &province.StatusKey{StatusKey: &list.StatusKey{Key: k.Public}}) {
+	got := after.OperatorStatusKeys
+	if len(got) != 2 || covers(got[0], 7) || !covers(got[0], 6) || !holds(got[1], &province.StatusKey{StatusKey: &list.StatusKey{Key: k.Public}}) {
 		t.Errorf("operatorStatusKeys = %+v, want the old one until 7 and the new one", got)
 	}
 	if got, want := filepath.Base(w.installed("node-1").Keys.Operator), "operator-2.pem"; got != want {

@@ -18,7 +18,8 @@ func TestAnchorTerms(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence, "other")
 	w.join()
 	raw, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator}, protector, now); err != nil {
+	_, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator}, protector, now)
+	if err != nil {
 		t.Fatal(err)
 	}
 	w.sign(1, now)
@@ -28,7 +29,8 @@ func TestAnchorTerms(t *testing.T) {
 	}) {
 		t.Errorf("AnchorTerms = %q, %v, want three changes, one of them with what becomes of issued credentials", changes, err)
 	}
-	if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Signer: list.SignerSelf}, now+1); codeOf(err) != trust.WrongSuccession {
+	_, _, err = w.province.List.ChangeTerms("police", province.AnchorTerms{Signer: list.SignerSelf}, now+1)
+	if codeOf(err) != trust.WrongSuccession {
 		t.Errorf("AnchorTerms(signer self) = %v, want %s", err, trust.WrongSuccession)
 	}
 	if err := w.province.List.DiscardAnchors("police", now+1); err != nil {
@@ -41,7 +43,8 @@ func TestAnchorTerms(t *testing.T) {
 	if _, err := w.province.List.Sign(w.province.ListKeyFile(0), protector, now+1, signing.DefaultDays); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Name: "x"}, now+1); err != nil || w.province.List.IsDraft(w.province.List.Newest()) {
+	_, _, err = w.province.List.ChangeTerms("police", province.AnchorTerms{Name: "x"}, now+1)
+	if err != nil || w.province.List.IsDraft(w.province.List.Newest()) {
 		t.Errorf("ChangeTerms while a list is being signed = %v, want a draft that differs from that list", err)
 	}
 }
@@ -51,7 +54,8 @@ func TestBorrowedNames(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence)
 	w.join()
 	raw, _ := w.issuer("police")
-	if _, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now); err != nil {
+	_, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
+	if err != nil {
 		t.Fatal(err)
 	}
 	w.province.National.Provinces = append(w.province.National.Provinces, national.Province{Code: "330000", NameZH: "浙江省"})
@@ -67,7 +71,8 @@ func TestBorrowedNames(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := trusttest.English(preview.Warnings); len(got) != want || (want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)")) {
+		got := trusttest.English(preview.Warnings)
+		if len(got) != want || (want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)")) {
 			t.Errorf("Preview() with an authority named %s has borrowed names %q, want %d", name, got, want)
 		}
 	}

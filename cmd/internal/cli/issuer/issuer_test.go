@@ -55,7 +55,8 @@ func newWorkstation(t *testing.T) *workstation {
 	t.Chdir(t.TempDir())
 	t.Setenv(keyfile.PassphraseVariable, "a passphrase for the tests")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	if _, err := profile.Remember(&profile.Profile{Name: "police", Province: "310000", Nodes: []string{node.URL}, Token: "token"}); err != nil {
+	_, err := profile.Remember(&profile.Profile{Name: "police", Province: "310000", Nodes: []string{node.URL}, Token: "token"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return d
@@ -65,7 +66,8 @@ func newWorkstation(t *testing.T) *workstation {
 func (d *workstation) run(line string, code int, want string) {
 	d.Helper()
 	var out strings.Builder
-	if got := clitest.Run(Command(), strings.Fields("issuer "+line), strings.NewReader(""), &out, &out); got != code || !strings.Contains(out.String(), want) {
+	got := clitest.Run(Command(), strings.Fields("issuer "+line), strings.NewReader(""), &out, &out)
+	if got != code || !strings.Contains(out.String(), want) {
 		d.Fatalf("issuer %s = %d\n%s\nwant %d and %q", line, got, &out, code, want)
 	}
 }
@@ -84,7 +86,8 @@ func TestInitBesideTheProfile(t *testing.T) {
 	for _, lost := range []string{authority.CSRFile, authority.RequestFile} { // the second is an interrupted init
 		_ = os.Remove(lost)
 		d.run("init", cli.ExitDone, "issuer.csr")
-		if a, err := authority.Load(".", keyfile.Protector{}); err != nil || !a.CredentialKey.Equal(first.CredentialKey) || !keydir.Exists(lost) {
+		a, err := authority.Load(".", keyfile.Protector{})
+		if err != nil || !a.CredentialKey.Equal(first.CredentialKey) || !keydir.Exists(lost) {
 			t.Fatalf("init without %s: %v; want that file again, and the same key", lost, err)
 		}
 	}
@@ -124,7 +127,8 @@ func TestArgumentNamesTheCredential(t *testing.T) {
 		"LOCAL:11100000000013338W011:" + police + ":2": {},
 	} {
 		var got credentialFlags
-		if err := got.read(new(cobra.Command), []string{argument}); got != want || (err != nil) != (want == credentialFlags{}) {
+		err := got.read(new(cobra.Command), []string{argument})
+		if got != want || (err != nil) != (want == credentialFlags{}) {
 			t.Errorf("read(%s) = %+v, %v, want %+v", argument, got, err, want)
 		}
 	}

@@ -114,7 +114,8 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 	doubts := map[string]api.Change{}
 	var err error
 	for page := (api.Page{More: true}); page.More; {
-		if page, err = (client.Feed{Client: n, Token: token, Province: a.Province}).Page(c.Context(), page.Next, 0); err != nil {
+		page, err = (client.Feed{Client: n, Token: token, Province: a.Province}).Page(c.Context(), page.Next, 0)
+		if err != nil {
 			return err
 		}
 		if page.Reset != "" {
@@ -137,7 +138,8 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 	for _, key := range slices.Sorted(maps.Keys(doubts)) {
 		d := doubts[key]
 		row := []string{d.Kind, d.Subject.String(), d.Event.String(), d.Effective.String(), ""}
-		switch valid, end := statuslog.StatusValid.String(), d.InDoubtAfter; {
+		valid, end := statuslog.StatusValid.String(), d.InDoubtAfter
+		switch {
 		case end.IsZero() && disown:
 			row[2], row[3] = valid, max(d.Effective, cli.Now()).String()
 		case end.IsZero():

@@ -72,7 +72,8 @@ func printUses(w i18n.Printer, uses api.Uses) {
 		w.Printf("no uses since %s\n", uses.Since)
 	}
 	for _, g := range uses.Gaps {
-		if cause := phrase.Word(cmp.Or(gapCauses[g.Cause], g.Cause)); g.Province == "" {
+		cause := phrase.Word(cmp.Or(gapCauses[g.Cause], g.Cause))
+		if g.Province == "" {
 			w.Printf("incomplete: records from %s to %s may be missing: %s\n", g.From, g.Until, cause)
 		} else {
 			w.Printf("incomplete: records of checks in %s from %s to %s may be missing: %s\n", g.Province, g.From, g.Until, cause)

@@ -45,7 +45,8 @@ func (o *centre) found(dir string, protector keyfile.Protector, options coordina
 	if err != nil {
 		return nil, err
 	}
-	if _, err := province.Create(o.dir, protector, province.Options{Code: identifier.CentralBodies, Nodes: nodes}); err != nil {
+	_, err = province.Create(o.dir, protector, province.Options{Code: identifier.CentralBodies, Nodes: nodes})
+	if err != nil {
 		return nil, err
 	}
 	request, err := keydir.Read(filepath.Join(o.dir, province.RequestFile))

@@ -129,7 +129,8 @@ func pastHeads(ctx context.Context, newest *national.Document, lists coordinator
 		}
 		skip += len(page.Heads)
 		for _, envelope := range page.Heads {
-			if h, err := head.Read(envelope); err == nil && h.Province == code && coordinator.CheckPastHead(h, newest, lists) == nil {
+			h, err := head.Read(envelope)
+			if err == nil && h.Province == code && coordinator.CheckPastHead(h, newest, lists) == nil {
 				heads = append(heads, h)
 			}
 		}

@@ -161,7 +161,8 @@ func (c *country) run(exit int, who, line string) string {
 	trusttest.Must(0, os.MkdirAll(filepath.Join(c.dir, who), 0o700))
 	c.Chdir(filepath.Join(c.dir, who))
 	var out bytes.Buffer
-	if got := cli.Run(cli.Root(Command()), strings.Fields("national "+line), strings.NewReader("y\n"), &out, &out); got != exit {
+	got := cli.Run(cli.Root(Command()), strings.Fields("national "+line), strings.NewReader("y\n"), &out, &out)
+	if got != exit {
 		c.Fatalf("%s: %s = exit code %d, want %d:\n%s", who, line, got, exit, &out)
 	}
 	c.Logf("%s$ %s\n%s", who, line, &out)
@@ -213,10 +214,12 @@ func TestCoordinatorsJourney(t *testing.T) {
 	c.run(0, "centre", "set policy --skew 7s")
 	c.run(0, "wang", "member 330000 suspend --reason theft")
 	c.run(0, "li", "sign")
-	if out := c.run(cli.ExitRefused, "centre", "sign ../li/national.json"); !strings.Contains(out, "lacks changes of the draft") {
+	out := c.run(cli.ExitRefused, "centre", "sign ../li/national.json")
+	if !strings.Contains(out, "lacks changes of the draft") {
 		t.Errorf("sign(a list without the draft's change) prints %q, want it to say so", out)
 	}
-	if d := c.list("centre/national.json"); d.Sequence != 4 || d.Policy.Skew != 7 || d.Provinces[1].Status != national.Suspended {
+	d := c.list("centre/national.json")
+	if d.Sequence != 4 || d.Policy.Skew != 7 || d.Provinces[1].Status != national.Suspended {
 		t.Errorf("the coordinator offers list %d, want list 4 with the suspension and the skew", d.Sequence)
 	}
 }
@@ -282,7 +285,8 @@ func TestActionsRefuseForeignFlags(t *testing.T) {
 	c.run(0, "centre", "set code 310000 --start https://s.sh.gov.cn/ --kind live")
 	c.run(0, "centre", "set code yibao --name 医保码 --no-start --length 28 --alphabet digits --kind live --app 平台")
 	c.run(0, "centre", "set code 310000 --start https://s.sh.gov.cn/ --remove")
-	if d := trusttest.Must(coordinator.Load(".")).Draft; len(d.OutsideCodes) != 1 || len(d.Provinces[0].CodeStarts) != 0 {
+	d := trusttest.Must(coordinator.Load(".")).Draft
+	if len(d.OutsideCodes) != 1 || len(d.Provinces[0].CodeStarts) != 0 {
 		t.Errorf("the draft has %v and %v, want the ministry's code alone", d.OutsideCodes, d.Provinces[0].CodeStarts)
 	}
 }

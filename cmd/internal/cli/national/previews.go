@@ -65,7 +65,8 @@ func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (
 // doubtPins asks the node whether a newly pinned head comes after a change that looks wrong. That is only advice, so an error is ignored.
 func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
 	for _, p := range step.List.Provinces {
-		if was, listed := step.Before.Province(p.Code); !listed || p.Compromised == nil || reflect.DeepEqual(p.Compromised, was.Compromised) {
+		was, listed := step.Before.Province(p.Code)
+		if !listed || p.Compromised == nil || reflect.DeepEqual(p.Compromised, was.Compromised) {
 			continue
 		}
 		if state, _ := cli.NodeState(r.c.Context(), r.first()); state.Province == p.Code {
@@ -73,7 +74,8 @@ func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
 		}
 		all, _ := cli.CallNode(r.first(), func(n *client.Client) (api.CountryChanges, error) { return n.CountryChanges(r.c.Context(), p.Code) })
 		for _, w := range all.Warnings {
-			if pin := p.Compromised.Head; w.Recent && w.Before != nil && w.Before.Epoch == pin.Epoch && w.Before.Sequence < pin.Sequence {
+			pin := p.Compromised.Head
+			if w.Recent && w.Before != nil && w.Before.Epoch == pin.Epoch && w.Before.Sequence < pin.Sequence {
 				doubts = append(doubts, phrase.New("The pinned head keeps trust list %d, in which %s", w.List, say(cli.PreviewWriter(r.c), w.Text)))
 			}
 		}

@@ -101,7 +101,8 @@ type ownDraft struct {
 
 // start signs a list that the node may not have yet.
 func (r *relay) start(s *signer.Session, d *national.Document, own *ownDraft) error {
-	if others := s.Rivals(d); !r.rival && ((len(others) > 0 && s.Find(d.Digest) == nil) || slices.ContainsFunc(others, (*draft.Draft).Emergency)) {
+	others := s.Rivals(d)
+	if !r.rival && ((len(others) > 0 && s.Find(d.Digest) == nil) || slices.ContainsFunc(others, (*draft.Draft).Emergency)) {
 		r.describe(others)
 		return trust.Refuse(trust.Contradiction, "this list would void another one that waits; complete that first, with --digest and no FILE, or add --rival")
 	}

@@ -61,7 +61,8 @@ and encryption need a configuration, which replaces the other flags.`
 			return err
 		}
 		cfg.Keys.PassphraseFile = cmp.Or(cli.PassphraseFile(c), cfg.Keys.PassphraseFile)
-		if m, client := cfg.Mirror, nodeclient.Config(); m != nil {
+		m, client := cfg.Mirror, nodeclient.Config()
+		if m != nil {
 			m.CA, m.TLCPCertificate = cmp.Or(m.CA, client.CAFile), cmp.Or(m.TLCPCertificate, client.Certificate)
 		} else if once {
 			return errors.New("--once is for a mirror; run a node without it")
@@ -123,7 +124,8 @@ func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level 
 
 // withLostFile adds the remedy if err is about a missing file of the node's bundle. Its name is fixed, so there is no path to correct.
 func withLostFile(cfg *config.Config, err error) error {
-	if lost, ok := errors.AsType[*fs.PathError](err); ok && errors.Is(lost, fs.ErrNotExist) && filepath.Dir(lost.Path) == cfg.Dir && config.IsFile(filepath.Base(lost.Path)) {
+	lost, ok := errors.AsType[*fs.PathError](err)
+	if ok && errors.Is(lost, fs.ErrNotExist) && filepath.Dir(lost.Path) == cfg.Dir && config.IsFile(filepath.Base(lost.Path)) {
 		return fmt.Errorf("%w; run `hutong node install BUNDLE` again, or add a mirror to verify without a node's keys", err)
 	}
 	return err

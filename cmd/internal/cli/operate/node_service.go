@@ -105,10 +105,11 @@ func (s *service) setUp(out *installOutput, keys config.Keys, start bool) (err e
 	if err := os.MkdirAll(filepath.Dir(s.dropIn), 0o755); err != nil {
 		return err
 	}
-	if err := atomicfile.Write(s.dropIn, func(f *os.File) error {
+	err = atomicfile.Write(s.dropIn, func(f *os.File) error {
 		_, err := f.WriteString(dropInText(out, keys))
 		return cmp.Or(err, f.Chmod(0o644))
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	out.DropIn = s.dropIn

@@ -43,7 +43,8 @@ func TestRestoreWarnsOfOldAccess(t *testing.T) {
 		}
 		var out strings.Builder
 		code := clitest.Run(BackupCommand(), []string{"backup", "restore", "--config", configFile, file}, os.Stdin, &out, &out)
-		if want := lost != cfg.DataDir; code != cli.ExitDone || strings.Contains(out.String(), "removed later work again") != want {
+		want := lost != cfg.DataDir
+		if code != cli.ExitDone || strings.Contains(out.String(), "removed later work again") != want {
 			t.Errorf("without %s: exit code %d with %q, want 0 and a warning: %t", lost, code, out.String(), want)
 		}
 	}

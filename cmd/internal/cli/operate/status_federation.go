@@ -23,7 +23,8 @@ func (q *statusQuery) federation(n *client.Client) error {
 		return err
 	}
 	state, err := n.Federation(q.c.Context(), token)
-	if p, ok := errors.AsType[*client.ProblemError](err); ok && token != "" && (p.Code == "forbidden" || p.Code == "unknown-certificate") {
+	p, ok := errors.AsType[*client.ProblemError](err)
+	if ok && token != "" && (p.Code == "forbidden" || p.Code == "unknown-certificate") {
 		state, err = n.Federation(q.c.Context(), "") // an authority's profile, or a certificate that only serves to connect
 	}
 	if err != nil {

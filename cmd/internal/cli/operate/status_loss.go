@@ -76,7 +76,8 @@ func (o lossOutput) print(w i18n.Printer) {
 	t.Row(phrase.New("trust list"), o.From.TrustList, o.To.TrustList)
 	for _, b := range o.To.Batches {
 		var before uint64
-		if at := slices.IndexFunc(o.From.Batches, func(old registry.LastBatch) bool { return old.Authority == b.Authority }); at >= 0 {
+		at := slices.IndexFunc(o.From.Batches, func(old registry.LastBatch) bool { return old.Authority == b.Authority })
+		if at >= 0 {
 			before = o.From.Batches[at].Number
 		}
 		name := phrase.New("last batch of %s", b.Authority)

@@ -29,7 +29,8 @@ func TestRefusalsSayWhatToType(t *testing.T) {
 		{BackupCommand, "backup restore " + t.TempDir(), "must be a file and no pipe"},
 	} {
 		var out strings.Builder
-		if code := clitest.Run(c.command(), strings.Fields(c.line), os.Stdin, &out, &out); code != cli.ExitCouldNotRun || !strings.Contains(out.String(), c.want) {
+		code := clitest.Run(c.command(), strings.Fields(c.line), os.Stdin, &out, &out)
+		if code != cli.ExitCouldNotRun || !strings.Contains(out.String(), c.want) {
 			t.Errorf("hutong %s = %d with %q, want 3 with %q", c.line, code, out.String(), c.want)
 		}
 	}

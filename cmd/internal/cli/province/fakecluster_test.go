@@ -118,7 +118,8 @@ func (f *fakeCluster) inForce(number uint64, status list.Status) {
 	if d == nil {
 		f.t.Fatal("no list is in force")
 	}
-	if at := slices.IndexFunc(d.Anchors, func(a list.Anchor) bool { return a.ID == "police" }); d.Number != number || d.Anchors[at].Status != status {
+	at := slices.IndexFunc(d.Anchors, func(a list.Anchor) bool { return a.ID == "police" })
+	if d.Number != number || d.Anchors[at].Status != status {
 		f.t.Fatalf("in force: list %d with %+v, want list %d in which police is %s", d.Number, d.Anchors[at].Status, number, status)
 	}
 }

@@ -30,7 +30,8 @@ func (s *targets) lacking(keys ...trust.Digest) string {
 		return ""
 	}
 	for _, t := range s.reached() {
-		if has := t.state.Keys; has != nil && slices.ContainsFunc(keys, func(key trust.Digest) bool { return !slices.Contains(has, key) }) {
+		has := t.state.Keys
+		if has != nil && slices.ContainsFunc(keys, func(key trust.Digest) bool { return !slices.Contains(has, key) }) {
 			return t.state.Node
 		}
 	}

@@ -51,7 +51,8 @@ func clusterFlags(c *cobra.Command) clusterCall {
 			}
 			defer n.Close()
 			current, err := n.Members(c.Context(), token)
-			if problem, ok := errors.AsType[*client.ProblemError](err); (ok && problem.Status < http.StatusInternalServerError) || c.Context().Err() != nil {
+			problem, ok := errors.AsType[*client.ProblemError](err)
+			if (ok && problem.Status < http.StatusInternalServerError) || c.Context().Err() != nil {
 				return err
 			}
 			if err != nil {

@@ -166,7 +166,8 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 			return err
 		}
-		if err := out.reached(inCluster(p.Code, func(m *members) error { return m.move(n.ID, n.Member()) })); err != nil {
+		err = out.reached(inCluster(p.Code, func(m *members) error { return m.move(n.ID, n.Member()) }))
+		if err != nil {
 			return err
 		}
 		return out.emit(c, func(w i18n.Printer) {

@@ -39,7 +39,8 @@ func (b *publication) sendNational(d *national.Document) error {
 	if has := b.nodes.newest().state.National; has == nil || has.Sequence >= d.Sequence { // a new cluster accepts that of its bundle
 		return nil
 	}
-	if err := b.nodes.submit(func(n *client.Client) (api.ListAccepted, error) { return n.PublishNational(b.c.Context(), d.Raw) }); err != nil {
+	err := b.nodes.submit(func(n *client.Client) (api.ListAccepted, error) { return n.PublishNational(b.c.Context(), d.Raw) })
+	if err != nil {
 		return fmt.Errorf("sending national list %d: %w; run `hutong doctor`", d.Sequence, err)
 	}
 	return nil
@@ -120,7 +121,8 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 		}
 	}
 	if province.IsDir(dir) {
-		if err := cli.ProvinceDir.Change(dir, func(p *province.Province) error { return b.compareWithDraft(f, p) }); err != nil {
+		err := cli.ProvinceDir.Change(dir, func(p *province.Province) error { return b.compareWithDraft(f, p) })
+		if err != nil {
 			return err
 		}
 	}
@@ -185,7 +187,8 @@ func (b *publication) signFile(f *province.Publication) error {
 	preview := province.Review(f.List, f.Signing, f.National, cli.Now())
 	if f.List != nil {
 		cli.Indented(cli.PreviewWriter(b.c), 0, "Compared with trust list %d of %s (%s):", f.List.Number, f.List.Issued, f.List.Digest.Short())
-		if signed, _ := province.AddSignatures(f.List.Raw, []*sm2sig.PrivateKey{key}); !bytes.Equal(signed, f.List.Raw) {
+		signed, _ := province.AddSignatures(f.List.Raw, []*sm2sig.PrivateKey{key})
+		if !bytes.Equal(signed, f.List.Raw) {
 			preview.Warnings = append(preview.Warnings,
 				phrase.New("this key did not sign trust list %d; check its digest %s with `hutong province show`", f.List.Number, f.List.Digest))
 		}

@@ -193,7 +193,8 @@ func withToken[T any](s *targets, fn func(token string) (T, error)) (none T, _ e
 
 // own returns what t reports of the province.
 func (s *targets) own(t *target) api.ProvinceState {
-	if at := slices.IndexFunc(t.state.Provinces, func(p api.ProvinceState) bool { return p.Province == s.province }); at >= 0 {
+	at := slices.IndexFunc(t.state.Provinces, func(p api.ProvinceState) bool { return p.Province == s.province })
+	if at >= 0 {
 		return t.state.Provinces[at]
 	}
 	return api.ProvinceState{}

@@ -85,7 +85,8 @@ func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
 		return err
 	}
 	var there api.ProvinceState
-	if i := slices.IndexFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Province == cfg.Draft.Province }); i >= 0 {
+	i := slices.IndexFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Province == cfg.Draft.Province })
+	if i >= 0 {
 		there = state.Provinces[i]
 	}
 	var here dryrun.ListName

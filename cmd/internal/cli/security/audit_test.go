@@ -32,7 +32,8 @@ func TestAuditFilter(t *testing.T) {
 		"identifier:1.23":           false,
 		subject(key.Subject("1.3")): false,
 	} {
-		if about := []string{item}; f.selects(&auditlog.Entry{Who: "a", About: about}) != want || f.selects(&auditlog.Entry{Who: "b", About: about}) {
+		about := []string{item}
+		if f.selects(&auditlog.Entry{Who: "a", About: about}) != want || f.selects(&auditlog.Entry{Who: "b", About: about}) {
 			t.Errorf("selects(%s): want %t for a, and false for b", item, want)
 		}
 	}

@@ -40,7 +40,8 @@ the key server first. Older copies of the files still open with the passphrase: 
 				return err
 			}
 		}
-		if err := cli.Confirm(c, *yes || len(moves) == 0, "Move these files into the key server for good?"); err != nil {
+		err = cli.Confirm(c, *yes || len(moves) == 0, "Move these files into the key server for good?")
+		if err != nil {
 			return err
 		}
 		if err := keydir.Import(moves, protector); err != nil {

@@ -25,7 +25,8 @@ func keysReport() *cobra.Command {
 	dir := c.Flags().String("dir", "", "the directory of a stopped key server")
 	c.MarkFlagsMutuallyExclusive("socket", "dir")
 	show := func(r *keyclient.Report) error {
-		if err := cli.Emit(c, r, func(w i18n.Printer) { printKeyReport(w, r) }); err != nil || r.UsageLog.Problem == "" {
+		err := cli.Emit(c, r, func(w i18n.Printer) { printKeyReport(w, r) })
+		if err != nil || r.UsageLog.Problem == "" {
 			return err
 		}
 		return cli.ResultError(cli.ExitRefused)

@@ -170,7 +170,8 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 	}
 	ask = func(ctx context.Context, q verdict.Request, page int) (*disclosure.Showing, error) {
 		if kind := formats.MediaType(q.Credential); kind == formats.UnknownType || kind == formats.PDFType { // never upload a file that contains no credential
-			if _, err := formats.ReadAs(q.Credential, q.As, budget.New(verdict.MaxWork, ctx.Done())); err != nil && (q.Purpose == "" || !errors.As(err, new(credential.Foreign))) { // a binary code
+			_, err := formats.ReadAs(q.Credential, q.As, budget.New(verdict.MaxWork, ctx.Done()))
+			if err != nil && (q.Purpose == "" || !errors.As(err, new(credential.Foreign))) { // a binary code
 				return unreadable(q, err), nil
 			}
 		}

@@ -54,9 +54,10 @@ func TestVerifyReceipt(t *testing.T) {
 	check(genuine[:100], cli.ExitNotRead, "RECEIPT NOT READ")
 
 	dir := t.TempDir()
-	if err := errors.Join(f.PublishAll(t.Context()), nodetest.Until(t.Context(), "the folder has a head", func() (bool, error) {
+	err := errors.Join(f.PublishAll(t.Context()), nodetest.Until(t.Context(), "the folder has a head", func() (bool, error) {
 		return f.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
-	})); err != nil {
+	}))
+	if err != nil {
 		t.Fatal(err)
 	}
 	listed := f.Chain[0].Provinces[0].HeadKeys
@@ -76,9 +77,10 @@ func TestVerifyReceipt(t *testing.T) {
 
 	// A list that is past its next update may lack a theft.
 	f.NextNational(func(l *national.List) { l.Provinces[0].HeadKeys, l.NextUpdate = listed, l.Issued+1 })
-	if err := errors.Join(f.PublishNational(t.Context()), nodetest.Until(t.Context(), "the folder has the outdated list", func() (bool, error) {
+	err = errors.Join(f.PublishNational(t.Context()), nodetest.Until(t.Context(), "the folder has the outdated list", func() (bool, error) {
 		return cli.Now() > f.Chain[2].NextUpdate && f.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
-	})); err != nil {
+	}))
+	if err != nil {
 		t.Fatal(err)
 	}
 	check(genuine, cli.ExitCouldNotRun, "may not be the newest")

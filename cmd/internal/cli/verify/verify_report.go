@@ -30,7 +30,8 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 		cli.Indented(w, 2, "The address that answered is not fresh, and may have missed a recent revocation. Ask another address too.")
 	}
 	var about cli.Table
-	if c := v.Credential; c != nil && (c.Format == pdf.Format || c.Format == ofd.Format) && c.Type == "" && c.Copy == nil {
+	c := v.Credential
+	if c != nil && (c.Format == pdf.Format || c.Format == ofd.Format) && c.Type == "" && c.Copy == nil {
 		describeFile(&about, c)
 		describeFields(&about, c)
 	} else if c != nil {

@@ -87,7 +87,8 @@ func both(number int, words string) Codes { return Codes{{number, words}, {numbe
 // StatusOf looks up a code in NotInForce or Same, and returns "" if it is absent. Where statuses share a number, the words decide.
 func (d Dialect) StatusOf(table map[string]Codes, c Code) (found string) {
 	for _, status := range []string{"revoked", "suspended", "expired", "not-yet-valid", "active"} {
-		if known, ok := table[status]; ok && known[d].Number == c.Number && (found == "" || strings.HasPrefix(c.Words, known[d].Words)) {
+		known, ok := table[status]
+		if ok && known[d].Number == c.Number && (found == "" || strings.HasPrefix(c.Words, known[d].Words)) {
 			found = status
 		}
 	}

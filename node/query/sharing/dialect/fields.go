@@ -82,7 +82,8 @@ func (r *Reader) field(name string, v any) string {
 		text, _ := json.Marshal(v) // it came from JSON
 		return string(text)
 	case json.Number:
-		if ms, err := v.Int64(); err == nil && len(v) > len("20060102") && len(v) <= 13 && strings.HasSuffix(name, "Date") {
+		ms, err := v.Int64()
+		if err == nil && len(v) > len("20060102") && len(v) <= 13 && strings.HasSuffix(name, "Date") {
 			r.Note("milliseconds", true)
 			return time.UnixMilli(ms).In(trust.China).Format(time.DateOnly)
 		}
@@ -104,7 +105,8 @@ func Match(h query.Holder, stated map[string]string, holders []query.Holder, sto
 	}
 	match := names.HeldBy(h, holders)
 	for name, value := range stated {
-		if value = strings.TrimSpace(value); value != "" && name != HolderName && name != HolderNumber && name != HolderType {
+		value = strings.TrimSpace(value)
+		if value != "" && name != HolderName && name != HolderNumber && name != HolderType {
 			match = match.And(Compare(name, value, stored[name]))
 		}
 	}

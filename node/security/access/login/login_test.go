@@ -147,7 +147,8 @@ func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
 func TestNoncesAreBounded(t *testing.T) {
 	s := NewNonces("n")
 	spend := func(certificate, n int, at int64, want trust.RefusalCode) {
-		if got := codeOf(s.Spend(Nonce{trust.Digest{byte(certificate)}, at, s.challenge, fmt.Sprint(n)}, time.Unix(at, 0))); got != want {
+		got := codeOf(s.Spend(Nonce{trust.Digest{byte(certificate)}, at, s.challenge, fmt.Sprint(n)}, time.Unix(at, 0)))
+		if got != want {
 			t.Fatalf("Spend(%d, %d) at %d = %q, want %q", certificate, n, at, got, want)
 		}
 	}

@@ -22,7 +22,8 @@ func TestCertificateEnds(t *testing.T) {
 			path, now := filepath.Join(t.TempDir(), "access.yaml"), trust.TimeOf(time.Now())
 			template := certs.Template{CommonName: "li", NotBefore: now, NotAfter: now.Add(time.Minute)}
 			c := trusttest.Must(certs.Parse(trusttest.Must(certs.SelfSigned(rand.Reader, template, trusttest.Must(sm2sig.Generate(nil))))))
-			if err := errors.Join(access.Create(path), access.Enrol(path, access.Principal{Name: "li", Role: access.RoleOperator}, c)); err != nil {
+			err := errors.Join(access.Create(path), access.Enrol(path, access.Principal{Name: "li", Role: access.RoleOperator}, c))
+			if err != nil {
 				t.Fatal(err)
 			}
 			tokens := trusttest.Must(access.OpenTokens(path))

@@ -131,7 +131,8 @@ func FuzzParseFile(f *testing.F) {
 		if err != nil || len(data) > maxFile/2 {
 			return
 		}
-		if again, err := ParseFile(file.Marshal()); err != nil || again.ID != file.ID || again.Role != file.Role || !bytes.Equal(again.Encrypted, file.Encrypted) {
+		again, err := ParseFile(file.Marshal())
+		if err != nil || again.ID != file.ID || again.Role != file.Role || !bytes.Equal(again.Encrypted, file.Encrypted) {
 			t.Errorf("round trip = %v, %v, want %v", again, err, file)
 		}
 	})

@@ -23,7 +23,8 @@ func (c *Client) Ping() error {
 // Report makes the key server verify its key usage log and returns its key inventory. It waits for up to five minutes.
 func (c *Client) Report() (*Report, error) {
 	r := new(Report)
-	if _, err := c.call("", frame.Frame{Code: frame.Report}, func(answer []byte) bool { return strictjson.Unmarshal(answer, r) == nil }); err != nil {
+	_, err := c.call("", frame.Frame{Code: frame.Report}, func(answer []byte) bool { return strictjson.Unmarshal(answer, r) == nil })
+	if err != nil {
 		return nil, err
 	}
 	return r, nil

@@ -54,7 +54,8 @@ var roles = []struct {
 func roleOf(path string) keyclient.Role {
 	dir, name := filepath.Split(path)
 	for _, r := range roles {
-		if match, _ := filepath.Match(r.pattern, name); match && (r.beside == "" || Exists(filepath.Join(dir, r.beside))) {
+		match, _ := filepath.Match(r.pattern, name)
+		if match && (r.beside == "" || Exists(filepath.Join(dir, r.beside))) {
 			return r.role
 		}
 	}

@@ -46,7 +46,8 @@ func BecomeOwner(dir string) error {
 		return err
 	}
 	// The user comes last, because only root may change the groups.
-	if err := errors.Join(syscall.Setgroups(nil), syscall.Setgid(int(owner.Gid)), syscall.Setuid(int(owner.Uid))); err != nil {
+	err = errors.Join(syscall.Setgroups(nil), syscall.Setgid(int(owner.Gid)), syscall.Setuid(int(owner.Uid)))
+	if err != nil {
 		return fmt.Errorf("becoming the owner of %s: %w", dir, err)
 	}
 	return nil

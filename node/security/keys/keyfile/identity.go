@@ -36,7 +36,8 @@ func NewIdentity(path, node string, protector Protector) (peer.ID, error) {
 func LoadIdentity(path, node string, protector Protector) (crypto.PrivKey, error) {
 	private, err := load(path, protector, func(data []byte) (ed25519.PrivateKey, error) {
 		line, _, _ := strings.Cut(string(data), "\n")
-		if owner, named := strings.CutPrefix(strings.TrimSpace(line), ownerPrefix); named && node != "" && owner != node {
+		owner, named := strings.CutPrefix(strings.TrimSpace(line), ownerPrefix)
+		if named && node != "" && owner != node {
 			return nil, fmt.Errorf("the key belongs to %.64s, but this node is %s", owner, node)
 		}
 		return openPKCS8[ed25519.PrivateKey](protector, "Ed25519", data)

@@ -38,7 +38,8 @@ func TestSearchFindsEncodedSecrets(t *testing.T) {
 		"hex":      hex.AppendEncode(nil, text),
 	}
 	for name, data := range files {
-		if err := os.WriteFile(filepath.Join(dir, name), slices.Concat([]byte("before"), data, []byte("after")), 0o600); err != nil {
+		err := os.WriteFile(filepath.Join(dir, name), slices.Concat([]byte("before"), data, []byte("after")), 0o600)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

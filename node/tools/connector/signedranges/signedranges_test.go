@@ -72,7 +72,8 @@ func TestRead(t *testing.T) {
 			{"rewritten", pdftest.Rewrite(once.Data), nil, false, credential.ErrRewritten},
 			{"unsigned", pdftest.Document().Data, nil, false, credential.ErrUnsigned},
 		} {
-			if got, err := r.Read(string(c.data)); !slices.Equal(got.Ranges, c.ranges) || got.Whole != c.whole || !errors.Is(err, c.err) {
+			got, err := r.Read(string(c.data))
+			if !slices.Equal(got.Ranges, c.ranges) || got.Whole != c.whole || !errors.Is(err, c.err) {
 				t.Errorf("Read(%s) = %+v, %v, want %v, whole = %v, %v", c.name, got, err, c.ranges, c.whole, c.err)
 			}
 		}

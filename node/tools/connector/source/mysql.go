@@ -85,7 +85,8 @@ func (m mysqlSession) read(ctx context.Context, statement string, header func([]
 		return err
 	}
 	var offset int // in seconds; the LIMIT overrides sql_select_limit
-	if err := tx.QueryRowContext(ctx, "SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW()) LIMIT 1").Scan(&offset); err != nil {
+	err = tx.QueryRowContext(ctx, "SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), NOW()) LIMIT 1").Scan(&offset)
+	if err != nil {
 		return err
 	}
 	zone := time.FixedZone(time.Now().In(time.FixedZone("", offset)).Format("-07:00"), offset)

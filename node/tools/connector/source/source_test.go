@@ -123,7 +123,8 @@ func TestWrongAddressesHideThePassword(t *testing.T) {
 		"postgres://u:SECRET@localhost/x?sslrootcert=/missing", "mysql://u:SECRET@localhost/x?sslrootcert=/missing",
 		"mysql://u:SECRET@db/x?sslmode=prefer", "mysql://u:SECRET@db/x?allowAllFiles=true", "mysql://u:SECRET@db/x?sslrootcert=/missing",
 	} {
-		if _, err := source.NewDatabase(source.Config{Address: address}); err == nil || strings.Contains(err.Error(), "SECRET") {
+		_, err := source.NewDatabase(source.Config{Address: address})
+		if err == nil || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("NewDatabase(%s) = %v, want an error without the password", address, err)
 		}
 	}
@@ -146,7 +147,8 @@ func TestWrongPortNamesTheRemedy(t *testing.T) {
 			if err == nil {
 				_, err = db.Read(t.Context(), time.Time{}, nil)
 			}
-			if text := fmt.Sprint(err); !strings.Contains(text, want) || strings.Contains(text, "SECRET") || errors.As(err, new(*net.OpError)) {
+			text := fmt.Sprint(err)
+			if !strings.Contains(text, want) || strings.Contains(text, "SECRET") || errors.As(err, new(*net.OpError)) {
 				t.Errorf("Read() of %s at %s = %v, want %q, no password and no network error", scheme, host, err, want)
 			}
 		}

@@ -29,7 +29,8 @@ func TestLatin(t *testing.T) {
 func TestWidened(t *testing.T) {
 	u := (*fonts.Set)(nil).Subset()
 	dot := u.Glyph('.')
-	if wide := u.Widened(dot, .5); wide.Advance != .5 || wide.Code == dot.Code || u.Widened(dot, .51) != wide || u.Widened(dot, .2) != dot {
+	wide := u.Widened(dot, .5)
+	if wide.Advance != .5 || wide.Code == dot.Code || u.Widened(dot, .51) != wide || u.Widened(dot, .2) != dot {
 		t.Errorf("Widened(%v, 0.5) = %v, want one further glyph of that advance, and none for a narrower cell", dot, wide)
 	}
 }

@@ -106,7 +106,8 @@ func TestViewers(t *testing.T) {
 		if err := os.WriteFile(file, pageOf(set.Subset(), text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(strings.Fields(string(run(t, "pdftotext", "-raw", file, "-"))), ""); got != string(text) {
+		got := strings.Join(strings.Fields(string(run(t, "pdftotext", "-raw", file, "-"))), "")
+		if got != string(text) {
 			t.Errorf("%s: pdftotext = %+q, want %+q", row.name, got, string(text))
 		}
 		for _, viewer := range [][]string{{"pdftoppm", "-r", "72", "-png", file}, {"mutool", "draw", "-q", "-r", "72", "-F", "png", "-o", "-", file}} {

@@ -88,7 +88,8 @@ func TestStringsKnowTheirPlace(t *testing.T) {
 		for _, before := range []string{"", "\xef\xbb\xbf"} { // offsets count from the header, places from the first byte
 			file := before + with(text)
 			o, err := read(file, 1, nil)
-			if got, _ := o.(objects.String); err != nil || string(got.Value) != want || file[got.Start:got.End] != text || got.Hex != (text[0] == '<') {
+			got, _ := o.(objects.String)
+			if err != nil || string(got.Value) != want || file[got.Start:got.End] != text || got.Hex != (text[0] == '<') {
 				t.Errorf("%q = %+v, %v, want %q and its place", text, o, err, want)
 			}
 		}
@@ -279,7 +280,8 @@ func walk(t *testing.T, data []byte, f *objects.File, o objects.Object) {
 	checkError(t, err)
 	switch o := o.(type) {
 	case objects.String:
-		if written := data[o.Start:o.End]; o.End > 0 && !slices.Contains([]string{"<>", "()"}, string([]byte{written[0], written[len(written)-1]})) {
+		written := data[o.Start:o.End]
+		if o.End > 0 && !slices.Contains([]string{"<>", "()"}, string([]byte{written[0], written[len(written)-1]})) {
 			t.Fatalf("a string is said to be at %q", written)
 		}
 	case objects.Array:
@@ -294,7 +296,8 @@ func walk(t *testing.T, data []byte, f *objects.File, o objects.Object) {
 }
 
 func checkError(t *testing.T, err error) {
-	if _, refused := trust.AsRefusal(err); err != nil && !refused && !errors.Is(err, budget.ErrSpent) && !errors.Is(err, objects.ErrEncrypted) {
+	_, refused := trust.AsRefusal(err)
+	if err != nil && !refused && !errors.Is(err, budget.ErrSpent) && !errors.Is(err, objects.ErrEncrypted) {
 		t.Fatalf("an error of no documented kind: %v", err)
 	}
 }
@@ -320,7 +323,8 @@ func FuzzOpen(f *testing.F) {
 			walk(t, data, file, objects.Ref{Number: 1})
 			file.EndsRevision(len(data))
 		}
-		if earlier := objects.Earlier(data); (earlier != nil && len(earlier) >= len(data)) || !bytes.Equal(data, before) {
+		earlier := objects.Earlier(data)
+		if (earlier != nil && len(earlier) >= len(data)) || !bytes.Equal(data, before) {
 			t.Fatal("Earlier does not shorten the file, or the file was changed")
 		}
 	})

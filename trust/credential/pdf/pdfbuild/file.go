@@ -82,7 +82,8 @@ func (f File) Update(objects Objects) File {
 	for _, number := range slices.Sorted(maps.Keys(objects)) {
 		f.size = max(f.size, number+1)
 		// A signature's value must stand in the file itself.
-		if text := objects[number]; f.Layout == Table || strings.HasSuffix(text, "endstream") || strings.Contains(text, "/ByteRange") {
+		text := objects[number]
+		if f.Layout == Table || strings.HasSuffix(text, "endstream") || strings.Contains(text, "/ByteRange") {
 			write(number, text)
 		} else {
 			toPack = append(toPack, number)

@@ -31,7 +31,8 @@ func TestEachSealFramesItsRevision(t *testing.T) {
 		var ends []int
 		for _, annotation := range []bool{true, false} {
 			var err error
-			if file, err = file.Seal(pdfbuild.Signature{Annotation: annotation, Time: 1_700_000_000, Room: 32, Sign: digest}); err != nil {
+			file, err = file.Seal(pdfbuild.Signature{Annotation: annotation, Time: 1_700_000_000, Room: 32, Sign: digest})
+			if err != nil {
 				t.Fatal(err)
 			}
 			ends = append(ends, len(file.Data))
@@ -42,17 +43,20 @@ func TestEachSealFramesItsRevision(t *testing.T) {
 		}
 		form := get[objects.Dict](t, f, get[objects.Dict](t, f, f.Trailer().Get("Root")).Get("AcroForm"))
 		annotations := get[objects.Array](t, f, get[objects.Dict](t, f, objects.Ref{Number: pdfbuild.PageObject}).Get("Annots"))
-		if fields := get[objects.Array](t, f, form.Get("Fields")); len(annotations) != 2 || !slices.Equal(fields, annotations[1:]) {
+		fields := get[objects.Array](t, f, form.Get("Fields"))
+		if len(annotations) != 2 || !slices.Equal(fields, annotations[1:]) {
 			t.Fatalf("layout %d: fields %v, annotations %v, want two annotations of which the second is a field", layout, fields, annotations)
 		}
 		for i, annotation := range annotations {
 			d := get[objects.Dict](t, f, get[objects.Dict](t, f, annotation).Get("V"))
 			value := get[objects.String](t, f, d.Get("Contents"))
 			want := objects.Array{int64(0), int64(value.Start), int64(value.End), int64(ends[i] - value.End)}
-			if got := get[objects.Array](t, f, d.Get("ByteRange")); !slices.Equal(got, want) || !f.EndsRevision(ends[i]) {
+			got := get[objects.Array](t, f, d.Get("ByteRange"))
+			if !slices.Equal(got, want) || !f.EndsRevision(ends[i]) {
 				t.Errorf("layout %d: range %v, want %v, which ends a revision", layout, got, want)
 			}
-			if sum := sm3.Sum(file.Data[:value.Start], file.Data[value.End:ends[i]]); !bytes.Equal(value.Value, sum[:]) {
+			sum := sm3.Sum(file.Data[:value.Start], file.Data[value.End:ends[i]])
+			if !bytes.Equal(value.Value, sum[:]) {
 				t.Errorf("layout %d: signature %d is not over its range", layout, i)
 			}
 			if got := get[objects.String](t, f, d.Get("M")).Value; string(got) != "D:20231115061320+08'00'" {
@@ -67,7 +71,8 @@ func TestSealFails(t *testing.T) {
 	if _, err := file.Seal(pdfbuild.Signature{Room: 31, Sign: digest}); err == nil {
 		t.Error("Seal put 32 bytes into the room for 31")
 	}
-	if _, err := file.Seal(pdfbuild.Signature{Sign: func([]byte) ([]byte, error) { return nil, broken }}); !errors.Is(err, broken) {
+	_, err := file.Seal(pdfbuild.Signature{Sign: func([]byte) ([]byte, error) { return nil, broken }})
+	if !errors.Is(err, broken) {
 		t.Errorf("Seal = %v, want %v", err, broken)
 	}
 }

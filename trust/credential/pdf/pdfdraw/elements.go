@@ -90,7 +90,8 @@ const (
 )
 
 func modeOf(paint draw.Paint) int {
-	switch fill, stroke := paint.Fill.A > 0, paint.Stroke.A > 0; {
+	fill, stroke := paint.Fill.A > 0, paint.Stroke.A > 0
+	switch {
 	case fill && stroke:
 		return filledAndStroked
 	case fill:
@@ -143,7 +144,8 @@ func cell(glyphs []draw.Glyph) float64 {
 	g := glyphs[0]
 	if len(glyphs) > 1 {
 		next := glyphs[1].Matrix
-		if step := math.Hypot(next[4]-g.Matrix[4], next[5]-g.Matrix[5]) / math.Hypot(g.Matrix[0], g.Matrix[1]); step < g.Width {
+		step := math.Hypot(next[4]-g.Matrix[4], next[5]-g.Matrix[5]) / math.Hypot(g.Matrix[0], g.Matrix[1])
+		if step < g.Width {
 			return step
 		}
 	} else if g.Width == 1 {

@@ -48,7 +48,8 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 	}, nil)
 	render := exec.Command(tier.Need(t, "mutool"), "draw", "-q", "-r", "25.4", "-F", "png", "-o", "-", "page.pdf")
 	render.Dir = t.TempDir()
-	if err := os.WriteFile(filepath.Join(render.Dir, "page.pdf"), pdfbuild.File{}.Update(d.Objects("", "")).Data, 0o600); err != nil {
+	err := os.WriteFile(filepath.Join(render.Dir, "page.pdf"), pdfbuild.File{}.Update(d.Objects("", "")).Data, 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	out, err := render.Output()

@@ -58,7 +58,8 @@ func TestRoundTrip(t *testing.T) {
 			t.Fatalf("Open of %d bytes differs", n)
 		}
 		got := make([]byte, n/2)
-		if _, err := must(k.NewTable(r, r.Size(), "p")).ReadAt(got, int64(n/3)); !bytes.Equal(got, plain[n/3:][:n/2]) {
+		_, err := must(k.NewTable(r, r.Size(), "p")).ReadAt(got, int64(n/3))
+		if !bytes.Equal(got, plain[n/3:][:n/2]) {
 			t.Fatalf("ReadAt in %d bytes differs: %v", n, err)
 		}
 		if err := errors.Join(iotest.TestReader(must(k.NewReader(r, "p")), plain), Scan(file)); err != nil {
@@ -154,7 +155,8 @@ func FuzzRead(f *testing.F) {
 		if (err == nil) != (streamErr == nil) || (err == nil && (scanErr != nil || !bytes.Equal(opened, plain))) {
 			t.Fatalf("Open = %q, %v; Read = %v; Scan = %v", opened, err, streamErr, scanErr)
 		}
-		if got, _ := k.OpenJournal(bytes.Clone(file), "p"); !bytes.HasPrefix(plain, got) || !bytes.HasPrefix(plain, streamed) {
+		got, _ := k.OpenJournal(bytes.Clone(file), "p")
+		if !bytes.HasPrefix(plain, got) || !bytes.HasPrefix(plain, streamed) {
 			t.Fatalf("released %q and %q, want prefixes of %q", got, streamed, plain)
 		}
 	})

@@ -10,7 +10,8 @@ func FuzzRead(f *testing.F) {
 	f.Add([]byte("\x07\x00\x00\x00\x01\xff\xff\xff\xffk"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var again bytes.Buffer
-		if read, err := Read(bytes.NewReader(data)); err == nil && (Write(&again, read) != nil || !bytes.HasPrefix(data, again.Bytes())) {
+		read, err := Read(bytes.NewReader(data))
+		if err == nil && (Write(&again, read) != nil || !bytes.HasPrefix(data, again.Bytes())) {
 			t.Errorf("Write(Read(%x)) = %x", data, again.Bytes())
 		}
 	})
