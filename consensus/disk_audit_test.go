@@ -60,7 +60,8 @@ func TestAuditOfASoundState(t *testing.T) {
 			}
 			// a national list by two of its keys and of the chain's, four trust lists, three heads, the batches
 			const least = 7 + ownBatches + 1
-			passes, signatures := m.watcher.auditor.Passes(), m.watcher.auditor.Signatures()
+			passes := m.watcher.auditor.Passes()
+			signatures := m.watcher.auditor.Signatures()
 			if passes < 3 || signatures < least*passes {
 				t.Errorf("%s made %d passes over %d signatures, want 3 of at least %d", m.id, passes, signatures, least)
 			}
@@ -72,10 +73,15 @@ func TestAuditOfASoundState(t *testing.T) {
 func TestAuditAcrossEpochs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := audited(t, 1)
-		m, p := c.nodes[0], c.world.Provinces[own]
+		m := c.nodes[0]
+		p := c.world.Provinces[own]
 		log := m.View().Provinces[own].Log
 		c.newEpoch(own, national.LogState{Size: log.Size, Root: log.Root})
-		next := p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
+		next := p.NextList(func(l *list.List) {
+			l.Epoch = 2
+			l.Number = 1
+			l.Previous = trust.Digest{}
+		})
 		if err := m.PublishList(t.Context(), next.Raw); err != nil {
 			t.Fatal(err)
 		}
@@ -181,9 +187,13 @@ func TestAuditNoticesAMissingRoot(t *testing.T) {
 func TestAuditResumesAfterARestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rate := 10 // signatures a second: a pass takes a while
-		c := startCluster(t, 1, func(cfg *Config) { cfg.AuditEvery, cfg.AuditRate = time.Minute, rate })
+		c := startCluster(t, 1, func(cfg *Config) {
+			cfg.AuditEvery = time.Minute
+			cfg.AuditRate = rate
+		})
 		c.begin()
-		m, p := c.nodes[0], c.world.Provinces[own]
+		m := c.nodes[0]
+		p := c.world.Provinces[own]
 		const batches = 400
 		for number := range uint64(batches) {
 			_, err := m.AppendBatch(t.Context(), p.Batch(number+1, consensustest.Revoked(fmt.Sprint(number))))

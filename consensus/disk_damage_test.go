@@ -99,12 +99,14 @@ func readAll(t *testing.T, fs vfs.FS, path string) []byte {
 // damages returns damaged variants of a file: removed, truncated, one bit flipped.
 func damages(content []byte) map[string][]byte {
 	all := map[string][]byte{"missing": nil}
-	cuts, flips := 4, 8
+	cuts := 4
+	flips := 8
 	if len(content) < 1024 {
 		flips = 24
 	}
 	if tier.Long {
-		cuts, flips = 100, 4000
+		cuts = 100
+		flips = 4000
 	}
 	for i := range min(cuts, len(content)) {
 		size := len(content) * i / cuts

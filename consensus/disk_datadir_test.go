@@ -14,7 +14,8 @@ import (
 
 // A directory keeps its identity across a restart and rejects other nodes.
 func TestDirectoryKeepsItsIdentity(t *testing.T) {
-	disk, want := vfs.NewMem(), datadir.Identity{Cluster: trust.Digest{1}, Province: "310000", Pin: trust.Digest{2}, Node: "n1", Founding: true}
+	disk := vfs.NewMem()
+	want := datadir.Identity{Cluster: trust.Digest{1}, Province: "310000", Pin: trust.Digest{2}, Node: "n1", Founding: true}
 	if _, err := datadir.Load(disk, "data", want); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Load(nothing) = %v, want fs.ErrNotExist", err)
 	}
@@ -23,7 +24,10 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 		t.Fatal(err)
 	}
 	met := map[string]state.Incarnation{"n2": {7}}
-	if err := first.Change(func(id *datadir.Identity) { id.Begun, id.Met = true, met }); err != nil {
+	if err := first.Change(func(id *datadir.Identity) {
+		id.Begun = true
+		id.Met = met
+	}); err != nil {
 		t.Fatal(err)
 	}
 	for name, open := range map[string]func(vfs.FS, string, datadir.Identity) (*datadir.Dir, error){"Claim": datadir.Claim, "Load": datadir.Load} {
@@ -31,7 +35,8 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s(the same node) = %v", name, err)
 		}
-		got, held := again.Identity(), first.Identity()
+		got := again.Identity()
+		held := first.Identity()
 		if !got.Begun || got.Incarnation.IsZero() || got.Incarnation != held.Incarnation || got.Met["n2"] != met["n2"] {
 			t.Errorf("%s() says %+v, want %+v", name, got, held)
 		}

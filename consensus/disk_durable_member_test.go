@@ -54,7 +54,9 @@ func (f *frail) exit(code int) {
 func (f *frail) fail(kind string, fault consensustest.Fault) {
 	f.i.mu.Lock()
 	defer f.i.mu.Unlock()
-	f.i.kind, f.i.at, f.i.fault = kind, f.i.steps[kind]+1, fault
+	f.i.kind = kind
+	f.i.at = f.i.steps[kind] + 1
+	f.i.fault = fault
 }
 
 // A write to one member's Raft log or vote fails under load, with or without effect. The member exits, the others continue, and after a
@@ -78,9 +80,12 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 	f := &frail{}
 	f.w = startNetwork(t, 3, func(cfg *Config) {
 		if cfg.NodeID == "n1" && f.code.Load() == 0 {
-			cfg.Logs, cfg.Exit = stepLogs{cfg.Logs, &f.i}, f.exit
+			cfg.Logs = stepLogs{cfg.Logs, &f.i}
+			cfg.Exit = f.exit
 		}
-		cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 32, time.Second, 2*replica.MaxInFlight
+		cfg.SnapshotThreshold = 32
+		cfg.SnapshotInterval = time.Second
+		cfg.TrailingLogs = 2 * replica.MaxInFlight
 		if kind == "truncate log" {
 			cfg.TrailingLogs = 16
 		}
@@ -115,7 +120,8 @@ func failMember(t *testing.T, kind string, fault consensustest.Fault, leading bo
 	before := l.acked.Load()
 	c.eventually("writes without the node", func() bool { return l.acked.Load() > before+3 })
 	c.stop(f.node)
-	f.node.fs, f.node.logs = f.fs, f.logs
+	f.node.fs = f.fs
+	f.node.logs = f.logs
 	c.start(f.node)
 	f.w.add(f.node)
 	l.read(f.node)

@@ -54,8 +54,12 @@ func (l *diskRun) config() Config {
 	c := cluster{world: l.world}
 	_, transport := raft.NewInmemTransport("n1")
 	cfg := c.config(&node{id: "n1", members: []Member{{ID: "n1", Address: "n1"}}, transport: transport})
-	cfg.FS, cfg.Logs, cfg.OperatorKey = l.i.files(l.fs), stepLogs{l.logs, l.i}, p.OperatorKey()
-	cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 8, time.Second, 4
+	cfg.FS = l.i.files(l.fs)
+	cfg.Logs = stepLogs{l.logs, l.i}
+	cfg.OperatorKey = p.OperatorKey()
+	cfg.SnapshotThreshold = 8
+	cfg.SnapshotInterval = time.Second
+	cfg.TrailingLogs = 4
 	cfg.AuditEvery = time.Second
 	cfg.Exit = func(code int) {
 		l.i.mu.Lock()

@@ -49,7 +49,8 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	child := exec.CommandContext(ctx, os.Args[0], "-test.run=^TestFullDiskOfARealProcess$")
 	child.Env = append(os.Environ(), fullDiskDir+"="+dir)
 	var out, log bytes.Buffer
-	child.Stdout, child.Stderr = &out, &log
+	child.Stdout = &out
+	child.Stderr = &log
 	err := child.Run()
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != ExitDiskFull {
@@ -58,7 +59,8 @@ func TestFullDiskOfARealProcess(t *testing.T) {
 	if !strings.Contains(log.String(), "--free-reserve") {
 		t.Errorf("it said\n%s\nwant the remedy in it", log.String())
 	}
-	acknowledged, cfg := uint64(0), onDisk(t, consensustest.New(), dir)
+	acknowledged := uint64(0)
+	cfg := onDisk(t, consensustest.New(), dir)
 	for lines := bufio.NewScanner(&out); lines.Scan(); {
 		if pin, ok := strings.CutPrefix(lines.Text(), "pin "); ok {
 			if cfg.Pin, err = trust.ParseDigest(pin); err != nil {
@@ -106,7 +108,8 @@ func fillDisk(dir string) {
 	}
 	fmt.Println("pin", cfg.Pin)
 	cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))
-	cfg.Reserve, cfg.Exit = fullDiskReserve, os.Exit
+	cfg.Reserve = fullDiskReserve
+	cfg.Exit = os.Exit
 	r, err := Open(cfg)
 	if err != nil {
 		die(err)

@@ -88,7 +88,8 @@ func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.K
 	if err := envelope.Sign(w.Provinces[own].ListKey()); err != nil {
 		t.Fatal(err)
 	}
-	now, nationalList := consensustest.Start, w.Chain[0]
+	now := consensustest.Start
+	nationalList := w.Chain[0]
 	return keptLog(t, name,
 		&state.AcceptNational{Now: now, Pin: nationalList.Digest, Raws: w.Raws()},
 		&state.PublishList{Now: now, Basis: state.Basis{National: nationalList.Digest}, Raw: consensustest.Must(envelope.Marshal())},

@@ -126,7 +126,8 @@ func (c *cluster) start(m *node) {
 // run calls Run until m.stop is called.
 func (m *node) run() {
 	ctx, cancel := context.WithCancel(context.Background())
-	m.stop, m.ran = cancel, make(chan error, 1)
+	m.stop = cancel
+	m.ran = make(chan error, 1)
 	r := m.Registry
 	go func() { m.ran <- r.Run(ctx) }()
 }

@@ -14,13 +14,15 @@ const dayLong = 24 * 3600
 // suspended and lifted are a suspension three days ago, and its end a day later.
 func suspended(handle string) statuslog.Event {
 	e := consensustest.Revoked(handle)
-	e.Status, e.Effective = statuslog.StatusSuspended, e.Effective-3*dayLong
+	e.Status = statuslog.StatusSuspended
+	e.Effective = e.Effective - 3*dayLong
 	return e
 }
 
 func lifted(handle string) statuslog.Event {
 	e := consensustest.Revoked(handle)
-	e.Status, e.Effective = statuslog.StatusValid, e.Effective-2*dayLong
+	e.Status = statuslog.StatusValid
+	e.Effective = e.Effective - 2*dayLong
 	return e
 }
 

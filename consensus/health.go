@@ -49,7 +49,8 @@ type watcher struct {
 
 // startWatcher watches a node until it is closed. A signature that does not verify stops the node: the entry may be forged or damaged.
 func startWatcher(r *Registry) *watcher {
-	cfg, core := r.cfg, r.core
+	cfg := r.cfg
+	core := r.core
 	w := &watcher{cfg: cfg, core: core, peers: r.peers, clocks: r.leader.Clocks}
 	w.canary = disk.New(disk.Config{FS: cfg.Disk(), Dir: cfg.Dir, Every: cfg.CanaryEvery, Limit: cfg.DiskLimit})
 	w.auditor = audit.New(audit.Config{

@@ -35,7 +35,8 @@ func TestMemberHearsFromTheLeaderAtOnceAfterAShortAbsence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
-		leader, absent := c.leader().core, c.follower()
+		leader := c.leader().core
+		absent := c.follower()
 		failed := make(chan raft.Observation, 1)
 		leader.Raft().RegisterObserver(raft.NewObserver(failed, false, func(o *raft.Observation) bool {
 			_, ok := o.Data.(raft.FailedHeartbeatObservation)
@@ -61,7 +62,8 @@ func TestMeetingAMemberWhileLosingLeadership(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
-		leader, member := c.leader(), c.follower()
+		leader := c.leader()
+		member := c.follower()
 		c.disconnect(leader)
 		time.Sleep(leader.cfg.HeartbeatTimeout / 4) // heartbeats have failed, but the lease still holds
 		start := time.Now()
@@ -80,7 +82,8 @@ func TestTransfersToAnAbsentMemberDoNotStopWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
-		leader, absent := c.leader(), c.follower()
+		leader := c.leader()
+		absent := c.follower()
 		c.disconnect(absent)
 		c.push(1, "before")
 		time.Sleep(time.Minute)

@@ -61,9 +61,13 @@ func newTCPCluster(t *testing.T, ids ...string) *tcpCluster {
 
 func (w *tcpCluster) configure(m Member, members []Member) {
 	cfg := onDisk(w.t, w.world, filepath.Join(w.t.TempDir(), "node"))
-	cfg.NodeID, cfg.Bind, cfg.Members = m.ID, m.Address, members
+	cfg.NodeID = m.ID
+	cfg.Bind = m.Address
+	cfg.Members = members
 	cfg.OperatorKey = w.world.Provinces[own].OperatorKey()
-	cfg.HeartbeatTimeout, cfg.MembershipCheck, cfg.Founded = 150*time.Millisecond, 50*time.Millisecond, trust.Digest{5}
+	cfg.HeartbeatTimeout = 150 * time.Millisecond
+	cfg.MembershipCheck = 50 * time.Millisecond
+	cfg.Founded = trust.Digest{5}
 	w.configs[m.ID] = cfg
 }
 
@@ -83,7 +87,8 @@ func (w *tcpCluster) start(ids ...string) {
 		ended := make(chan error, 1)
 		go func() { ended <- r.Run(w.ctx) }()
 		w.mu.Lock()
-		w.nodes[id], w.ended[id] = r, ended
+		w.nodes[id] = r
+		w.ended[id] = ended
 		w.mu.Unlock()
 	}
 }
@@ -269,7 +274,8 @@ func TestJoinedNodeWipedAndRemoved(t *testing.T) {
 	joins := NewMember{ID: m.ID, Address: m.Address}
 	w.until("n4 is let in", func() bool { return w.leader().Cluster().Join(ctx, trust.Digest{1}, joins) == nil })
 	w.until("n4 is registered and caught up", func() bool { return w.nodes["n4"].CaughtUp() })
-	got, want := records(w.leader()).Registrations()["n4"].Incarnation, identity(w.nodes["n4"]).Incarnation
+	got := records(w.leader()).Registrations()["n4"].Incarnation
+	want := identity(w.nodes["n4"]).Incarnation
 	if got != want {
 		t.Errorf("n4 is registered with %x, want %x", got, want)
 	}
@@ -316,7 +322,8 @@ func TestCopiedDirectoryStops(t *testing.T) {
 	}
 	w.start("n3")
 	m := Member{ID: "n3", Address: freeports.Address()}
-	copied.Bind, copied.Members = m.Address, []Member{copied.Members[0], copied.Members[1], m}
+	copied.Bind = m.Address
+	copied.Members = []Member{copied.Members[0], copied.Members[1], m}
 	r, err := Open(copied)
 	if err != nil {
 		t.Fatal(err)
@@ -374,7 +381,8 @@ func TestDuplicatesAtOneAddressStop(t *testing.T) {
 func TestNoCallsBeforeRaftRuns(t *testing.T) {
 	w := newTCPCluster(t, "n1", "n2")
 	w.start("n1", "n2")
-	one, two := w.nodes["n1"], w.nodes["n2"]
+	one := w.nodes["n1"]
+	two := w.nodes["n2"]
 	w.until("both take part", func() bool { return one.peers.Participates() && two.peers.Participates() })
 	w.stop("n1")
 	starting := consensustest.Must(assemble(one.cfg))
@@ -429,7 +437,8 @@ func TestDirectoryIsConfirmedByItsNode(t *testing.T) {
 
 // A node with a later protocol, whose hello has other fields, gets a rejection that it can decode and log. The listener logs it too.
 func TestNewerNodeIsRejected(t *testing.T) {
-	w, log := newTCPCluster(t, "n1", "n2"), newMessages()
+	w := newTCPCluster(t, "n1", "n2")
+	log := newMessages()
 	cfg := w.configs["n1"]
 	cfg.Logger = slog.New(log)
 	w.configs["n1"] = cfg
@@ -456,7 +465,8 @@ func TestNewerNodeIsRejected(t *testing.T) {
 	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("Read() after the rejection = %v, want EOF", err)
 	}
-	n, met := log.count("a node was rejected"), identity(w.nodes["n1"]).Met
+	n := log.count("a node was rejected")
+	met := identity(w.nodes["n1"]).Met
 	if n != 1 || len(met) != 0 {
 		t.Errorf("the listener logged %d rejections and noted %v, want 1 and nothing", n, met)
 	}

@@ -46,7 +46,8 @@ func TestForcedRestoreLeavesANewerDataDirectory(t *testing.T) {
 		c.begin()
 		m := c.published()
 		cfg := c.config(m)
-		cfg.FS, cfg.Logs = vfs.NewMem(), raft.NewInmemStore()
+		cfg.FS = vfs.NewMem()
+		cfg.Logs = raft.NewInmemStore()
 		err := consensustest.Must(replica.Claim(cfg)).Change(func(id *datadir.Identity) { id.Format = 2 })
 		if err != nil {
 			t.Fatal(err)
@@ -73,7 +74,8 @@ func TestNewerBackupIsRejected(t *testing.T) {
 			t.Fatal(err)
 		}
 		cfg := c.config(m)
-		cfg.FS, cfg.Logs = vfs.NewMem(), raft.NewInmemStore()
+		cfg.FS = vfs.NewMem()
+		cfg.Logs = raft.NewInmemStore()
 		_, err := repair.Restore(cfg, bytes.NewReader(backupOf(t, m)), repair.RestoreOptions{})
 		if !errors.Is(err, backup.ErrInvalid) || !strings.Contains(err.Error(), "the version of hutong that wrote it") {
 			t.Errorf("Restore() = %v, want ErrInvalid and a remedy", err)

@@ -17,7 +17,8 @@ import (
 func TestUnreachableMembersAreNamed(t *testing.T) {
 	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
 	cfg.Members = []Member{{ID: "n1", Address: freeports.Address()}, {ID: "n2", Address: freeports.Address()}, {ID: "n3", Address: freeports.Address()}}
-	cfg.NodeID, cfg.Bind = "n1", cfg.Members[0].Address
+	cfg.NodeID = "n1"
+	cfg.Bind = cfg.Members[0].Address
 	r, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -49,7 +50,9 @@ func TestRunningNodeIsNotMissing(t *testing.T) {
 	var nodes []*Registry
 	for _, m := range members[:2] {
 		cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
-		cfg.NodeID, cfg.Bind, cfg.Members = m.ID, m.Address, members
+		cfg.NodeID = m.ID
+		cfg.Bind = m.Address
+		cfg.Members = members
 		r, err := Open(cfg)
 		if err != nil {
 			t.Fatal(err)

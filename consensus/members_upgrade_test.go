@@ -44,7 +44,8 @@ func wantNewer(t *testing.T, err error) {
 // The clocks jump a day at a time. The nodes lead in turn.
 func TestUpgradeInterruptedForAWeek(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ctx, supports := t.Context(), map[string]uint64{}
+		ctx := t.Context()
+		supports := map[string]uint64{}
 		var days atomic.Int64
 		c := startCluster(t, 3, func(cfg *Config) {
 			cfg.Supports = supports[cfg.NodeID]
@@ -89,7 +90,8 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 		}
 
 		old := c.config(down)
-		old.Supports, old.FS = 0, vfs.NewMem()
+		old.Supports = 0
+		old.FS = vfs.NewMem()
 		_, err := repair.Restore(old, bytes.NewReader(backupOf(t, down)), repair.RestoreOptions{})
 		if !errors.Is(err, state.ErrNewer) {
 			t.Errorf("Restore() by an old build = %v, want %v", err, state.ErrNewer)
@@ -111,7 +113,8 @@ func TestOldBuildInANewerCluster(t *testing.T) {
 			c := startCluster(t, 3, func(cfg *Config) { cfg.Supports = supports })
 			c.begin()
 			c.settle()
-			old, leader := c.follower(), c.leader()
+			old := c.follower()
+			leader := c.leader()
 			c.stop(old)
 			if _, err := leader.leader.Proposer.Commit(t.Context(), &state.RaiseVersion{To: nextVersion}); err != nil {
 				t.Fatal(err)

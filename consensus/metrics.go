@@ -191,7 +191,8 @@ func (w *watcher) collectRaft(emit emitFunc) {
 }
 
 func (w *watcher) collectDisk(emit emitFunc) {
-	s, size := w.status(), w.core.Store().Size()
+	s := w.status()
+	size := w.core.Store().Size()
 	emit("state_disk_bytes", float64(size.DiskBytes))
 	emit("state_l0_files", float64(size.L0Files))
 	emit("state_compaction_debt_bytes", float64(size.CompactionDebt))

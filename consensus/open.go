@@ -106,7 +106,8 @@ func start(r *Registry) error {
 		return err
 	}
 	r.watcher = startWatcher(r)
-	supervisor, ctx := r.core.Supervisor(), r.core.Supervisor().Context()
+	supervisor := r.core.Supervisor()
+	ctx := r.core.Supervisor().Context()
 	supervisor.Go(func() error { return r.peers.Run(ctx) })
 	supervisor.Go(func() error { return r.leader.Clocks.Run(ctx) })
 	supervisor.Go(func() error { return r.core.Agreement().Run(ctx) })

@@ -28,7 +28,9 @@ func TestCrashWhileInstalling(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			crash := &crashing{t: t, at: stop}
 			c := startCluster(t, 3, func(cfg *Config) {
-				cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 2
+				cfg.SnapshotThreshold = 10
+				cfg.SnapshotInterval = time.Second
+				cfg.TrailingLogs = 2
 				cfg.FS = errorfs.Wrap(cfg.FS, errorfs.InjectorFunc(crash.inject))
 			})
 			c.begin()
@@ -53,7 +55,8 @@ func TestCrashWhileInstalling(t *testing.T) {
 			c.disconnect(m)
 			c.stop(m)
 			if crash.fs != nil {
-				m.fs, m.logs = crash.fs, crash.logs
+				m.fs = crash.fs
+				m.logs = crash.logs
 			}
 			c.start(m)
 			before := m.View().Provinces[own].Log.Size

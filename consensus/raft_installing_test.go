@@ -25,7 +25,8 @@ func TestInstalling(t *testing.T) {
 			t.Fatalf("the archive has %d bytes, %v, want %d", len(archive), err, meta.Size)
 		}
 		stream.Close()
-		want, files := m.digest(t), len(must(t, m.fs.List, "data/state"))
+		want := m.digest(t)
+		files := len(must(t, m.fs.List, "data/state"))
 		create := func() raft.SnapshotSink {
 			s, err := m.core.Snapshots().Create(1, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil)
 			if err != nil {
@@ -52,7 +53,8 @@ func TestInstalling(t *testing.T) {
 				}
 			}
 		}
-		got, n := m.digest(t), len(must(t, m.fs.List, "data/state"))
+		got := m.digest(t)
+		n := len(must(t, m.fs.List, "data/state"))
 		if got != want || n != files {
 			t.Errorf("after spoilt snapshots the state is %s in %d files, want %s in %d", got, n, want, files)
 		}

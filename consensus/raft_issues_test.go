@@ -84,7 +84,9 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
 			if cfg.NodeID == "n1" { // its lease outlasts the election of a successor, as if its process were paused
 				path.InmemTransport = cfg.Transport.(*raft.InmemTransport)
-				cfg.Transport, cfg.HeartbeatTimeout, cfg.Exit = &path, 30*time.Second, func(int) {}
+				cfg.Transport = &path
+				cfg.HeartbeatTimeout = 30 * time.Second
+				cfg.Exit = func(int) {}
 			}
 		})
 		c.begin()

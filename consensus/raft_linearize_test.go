@@ -21,7 +21,8 @@ func TestLinearizeSeesWhatWasAcknowledged(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[own]
 		for number := uint64(1); number <= 30; number++ {
-			writer, reader := c.nodes[number%3], c.nodes[(number+1)%3]
+			writer := c.nodes[number%3]
+			reader := c.nodes[(number+1)%3]
 			_, err := writer.AppendBatch(t.Context(), p.Batch(number, consensustest.Revoked(fmt.Sprint(number))))
 			if err != nil {
 				t.Fatal(err)
@@ -46,7 +47,8 @@ func TestLinearizeOnADeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
-		old, p := c.leader(), c.world.Provinces[own]
+		old := c.leader()
+		p := c.world.Provinces[own]
 		if err := old.Linearize(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -173,7 +173,8 @@ func (l *workload) write() {
 
 // read reads on a node until the workload ends or the node is closed.
 func (l *workload) read(m *node) {
-	r, id := m.Registry, m.id
+	r := m.Registry
+	id := m.id
 	l.ended.Go(func() {
 		for l.ctx.Err() == nil && r.core.Supervisor().Usable() == nil {
 			low := l.acked.Load()

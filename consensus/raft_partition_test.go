@@ -61,7 +61,9 @@ func TestOneWayPartitions(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			w := startNetwork(t, 3, func(cfg *Config) {
-				cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 64, time.Second, 2*replica.MaxInFlight
+				cfg.SnapshotThreshold = 64
+				cfg.SnapshotInterval = time.Second
+				cfg.TrailingLogs = 2 * replica.MaxInFlight
 			})
 			w.c.begin()
 			l := w.work()
@@ -186,7 +188,8 @@ func TestMembersChangeInPartitions(t *testing.T) {
 
 // joins lets a node join, while another one is cut off, and starts it.
 func (l *workload) joins(id string, b byte, without *node) *node {
-	w, c := l.w, l.w.c
+	w := l.w
+	c := l.w.c
 	c.t.Helper()
 	m, joins := c.newcomer(id)
 	c.change("AddJoinToken", without, func(ctx context.Context, leader *node) bool {

@@ -36,14 +36,16 @@ func TestSnapshotUnderLoad(t *testing.T) {
 	const limit = 8 << 10
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(cfg *Config) {
-			cfg.LogBytes, cfg.Transport = limit, slowSnapshots{cfg.Transport.(*raft.InmemTransport)}
+			cfg.LogBytes = limit
+			cfg.Transport = slowSnapshots{cfg.Transport.(*raft.InmemTransport)}
 		})
 		c.begin()
 		time.Sleep(time.Minute) // the lists exceed the limit, so a follower may need a snapshot already
 		c.settle()
 		time.Sleep(2 * time.Minute) // until its pin has expired, the leader would keep the entries that the next snapshot is to replace
 		c.settle()
-		behind, largest := c.follower(), 0
+		behind := c.follower()
+		largest := 0
 		earlier, _ := behind.core.Snapshots().Stats()
 		c.disconnect(behind)
 		for number := uint64(1); number <= 200; number++ {

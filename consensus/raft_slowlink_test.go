@@ -134,7 +134,8 @@ func startOverLines(t *testing.T) *cluster {
 func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	done := make(chan struct{})
-	n, longest := 0, time.Duration(0)
+	n := 0
+	longest := time.Duration(0)
 	go func() {
 		defer close(done)
 		for ctx.Err() == nil {
@@ -144,7 +145,8 @@ func (c *cluster) revoking() (stop func() (int, time.Duration)) {
 				c.t.Errorf("revocation %d over a slow line = %v", n+1, err)
 				return
 			}
-			n, longest = n+1, max(longest, time.Since(start))
+			n = n + 1
+			longest = max(longest, time.Since(start))
 			time.Sleep(100 * time.Millisecond)
 		}
 	}()
@@ -164,7 +166,10 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 		away := c.follower()
 		c.stop(away)
 		leader := c.leader()
-		const entries, size = 24, 1 << 20
+		const (
+			entries = 24
+			size    = 1 << 20
+		)
 		for range entries {
 			_, err := leader.leader.Proposer.Propose(t.Context(), &state.Piece{Count: 2, Data: bytes.Repeat([]byte{7}, size)})
 			if err != nil {
@@ -178,7 +183,8 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 		if err := away.WaitApplied(t.Context(), behind); err != nil {
 			t.Fatal(err)
 		}
-		took, line := time.Since(start), time.Duration(entries*size)*time.Second/(10_000_000/8)
+		took := time.Since(start)
+		line := time.Duration(entries*size) * time.Second / (10_000_000 / 8)
 		if took > 2*line {
 			t.Errorf("catching up with %d MiB over 10 Mbit/s took %s, want at most %s, twice what the line needs", entries*size>>20, took, 2*line)
 		}

@@ -128,7 +128,10 @@ func (s *splitCluster) stopped() (ids []string) {
 // A node that diverges from the majority stops within a minute, names the entry and the command, and cannot restart. The others
 // continue, and the province never contradicts itself.
 func TestMinorityStops(t *testing.T) {
-	const a, b = trust.Malformed, trust.OverClaim
+	const (
+		a = trust.Malformed
+		b = trust.OverClaim
+	)
 	for _, c := range []struct {
 		name    string
 		nodes   int
@@ -173,7 +176,10 @@ func TestMinorityStops(t *testing.T) {
 
 // Without a majority no node stops, writes, publishes or judges, even after restarts.
 func TestNoMajority(t *testing.T) {
-	const a, b = trust.Malformed, trust.OverClaim
+	const (
+		a = trust.Malformed
+		b = trust.OverClaim
+	)
 	for _, c := range []struct {
 		name    string
 		nodes   int

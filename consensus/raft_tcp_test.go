@@ -119,14 +119,17 @@ func TestThreeNodesOverTCP(t *testing.T) {
 
 func threeOverTCP(t testing.TB, w *consensustest.World) (map[string]Config, *runningNodes) {
 	t.Helper()
-	configs, started := map[string]Config{}, &runningNodes{nodes: registriesByID{}}
+	configs := map[string]Config{}
+	started := &runningNodes{nodes: registriesByID{}}
 	var members []Member
 	for _, id := range []string{"n1", "n2", "n3"} {
 		members = append(members, Member{ID: id, Address: freeports.Address()})
 	}
 	for _, m := range members {
 		cfg := onDisk(t, w, filepath.Join(t.TempDir(), "node"))
-		cfg.NodeID, cfg.Bind, cfg.Members = m.ID, m.Address, members
+		cfg.NodeID = m.ID
+		cfg.Bind = m.Address
+		cfg.Members = members
 		cfg.OperatorKey = w.Provinces[own].OperatorKey()
 		cfg.HeartbeatTimeout = 150 * time.Millisecond
 		configs[m.ID] = cfg
@@ -159,7 +162,8 @@ func leaderOf(t testing.TB, ctx context.Context, nodes registriesByID) string {
 
 // Three nodes with TLS elect a leader, write, and accept the old leader again.
 func TestThreeNodesOverTLS(t *testing.T) {
-	w, ca := consensustest.New(), consensustest.NewCA()
+	w := consensustest.New()
+	ca := consensustest.NewCA()
 	started := &runningNodes{nodes: registriesByID{}}
 	nodes := started.nodes
 	var members []Member
@@ -171,8 +175,12 @@ func TestThreeNodesOverTLS(t *testing.T) {
 	var running sync.WaitGroup
 	for _, m := range members {
 		cfg := onDisk(t, w, filepath.Join(t.TempDir(), "node"))
-		cfg.NodeID, cfg.Bind, cfg.Members = m.ID, m.Address, members
-		cfg.HeartbeatTimeout, cfg.TLS, cfg.Founded = 150*time.Millisecond, ca.Issue(transport.NodeURI(own, m.ID), nil), trust.Digest{5}
+		cfg.NodeID = m.ID
+		cfg.Bind = m.Address
+		cfg.Members = members
+		cfg.HeartbeatTimeout = 150 * time.Millisecond
+		cfg.TLS = ca.Issue(transport.NodeURI(own, m.ID), nil)
+		cfg.Founded = trust.Digest{5}
 		r, err := Open(cfg)
 		if err != nil {
 			t.Fatal(err)

@@ -65,7 +65,10 @@ func closeBesideMutePeer(cut, tls bool) func(*testing.T) {
 	return func(t *testing.T) {
 		mute := &muteNetwork{cut: cut, closed: make(chan struct{})}
 		cfg := onDisk(t, consensustest.New(), "data")
-		cfg.FS, cfg.Logs, cfg.Network, cfg.Bind = vfs.NewMem(), raft.NewInmemStore(), mute, mute.Addr().String()
+		cfg.FS = vfs.NewMem()
+		cfg.Logs = raft.NewInmemStore()
+		cfg.Network = mute
+		cfg.Bind = mute.Addr().String()
 		cfg.Members = []Member{{ID: cfg.NodeID, Address: cfg.Bind}, {ID: "mute", Address: "127.0.0.1:2"}}
 		if tls {
 			cfg.TLS = consensustest.NewCA().Issue(transport.NodeURI(cfg.Own, cfg.NodeID), nil)

@@ -19,7 +19,10 @@ import (
 // BenchmarkReceive compares appending local batches of 1,000 events, eight at a time, with accepting the same batches as a foreign log.
 // It uses one node with a real disk.
 func BenchmarkReceive(b *testing.B) {
-	const batches, events = 200, 1000
+	const (
+		batches = 200
+		events  = 1000
+	)
 	alone := func(b *testing.B) (*consensustest.World, *Registry, context.Context) {
 		w := consensustest.New()
 		r := oneOnDisk(b, w)
@@ -97,7 +100,8 @@ func BenchmarkReceive(b *testing.B) {
 					b.Fatal(err)
 				}
 			}
-			u.From, u.Leaves = uint64(len(p.Leaves)), nil
+			u.From = uint64(len(p.Leaves))
+			u.Leaves = nil
 			if err := r.AcceptUpdate(ctx, u); err != nil {
 				b.Fatal(err)
 			}

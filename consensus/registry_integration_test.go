@@ -20,7 +20,11 @@ func TestCrashReplaysToTheSameState(t *testing.T) {
 	for _, percent := range []int{0, 30, 60, 100} {
 		for stop := uint64(1); stop <= 40; stop += 6 {
 			synctest.Test(t, func(t *testing.T) {
-				c := startCluster(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 10 })
+				c := startCluster(t, 3, func(cfg *Config) {
+					cfg.SnapshotThreshold = 10
+					cfg.SnapshotInterval = time.Second
+					cfg.TrailingLogs = 10
+				})
 				c.begin()
 				m := c.follower()
 				var clone *vfs.MemFS
@@ -41,7 +45,8 @@ func TestCrashReplaysToTheSameState(t *testing.T) {
 						time.Sleep(2 * time.Second)
 					}
 				}
-				m.fs, m.logs = clone, logs
+				m.fs = clone
+				m.logs = logs
 				c.start(m)
 				c.checkEqual()
 			})

@@ -154,7 +154,8 @@ func TestOpenRefuses(t *testing.T) {
 		t.Errorf("Open(a directory in use) = %v, want an error that says so", err)
 	}
 	taken := onDisk(t, w, filepath.Join(t.TempDir(), "other"))
-	taken.Bind, taken.Members = good.Bind, good.Members
+	taken.Bind = good.Bind
+	taken.Members = good.Members
 	if _, err := Open(taken); err == nil || !strings.Contains(err.Error(), good.Bind) {
 		t.Errorf("Open(a port in use) = %v, want an error that names %s", err, good.Bind)
 	}
@@ -165,7 +166,8 @@ func TestOpenRefuses(t *testing.T) {
 		"another province": func(c *Config) { c.Own = foreign },
 		"another pin":      func(c *Config) { c.Pin = trust.Digest{1} },
 		"another node": func(c *Config) {
-			c.NodeID, c.Members = "n2", []Member{{ID: "n2", Address: c.Bind}}
+			c.NodeID = "n2"
+			c.Members = []Member{{ID: "n2", Address: c.Bind}}
 		},
 		"another cluster": func(c *Config) { c.Members = append(c.Members, Member{ID: "n9", Address: "127.0.0.1:1"}) },
 		"strange files": func(c *Config) {

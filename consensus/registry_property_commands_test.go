@@ -89,7 +89,9 @@ func (d *driver) nextList(t *rapid.T, p *consensustest.Province, size uint64) *l
 	change := rapid.SampledFrom([]string{"nothing", "nothing", "close", "second key"}).Draw(t, "keys")
 	return p.NextList(func(l *list.List) {
 		if l.Epoch != entry.Epoch {
-			l.Epoch, l.Number, l.Previous = entry.Epoch, 1, trust.Digest{}
+			l.Epoch = entry.Epoch
+			l.Number = 1
+			l.Previous = trust.Digest{}
 		}
 		police := &l.Anchors[1]
 		police.StatusKeys = slices.Clone(police.StatusKeys)
@@ -118,9 +120,11 @@ func (d *driver) publishList(t *rapid.T) {
 	var l *list.Document
 	switch {
 	case kind == "old" && len(p.Lists) > 0:
-		l, want = p.Lists[rapid.IntRange(0, len(p.Lists)-1).Draw(t, "which")], either
+		l = p.Lists[rapid.IntRange(0, len(p.Lists)-1).Draw(t, "which")]
+		want = either
 	case kind == "foreign":
-		l, want = d.nextList(t, d.world.Provinces[foreign], 0), refused
+		l = d.nextList(t, d.world.Provinces[foreign], 0)
+		want = refused
 	default:
 		l = d.nextList(t, p, q.Log.Size)
 		if entry, _ := d.view().National.Province(p.Code); l.Epoch != entry.Epoch || d.view().Recovering != nil {
@@ -129,7 +133,8 @@ func (d *driver) publishList(t *rapid.T) {
 	}
 	switch kind {
 	case "basis":
-		c.Basis.National, want = trust.Digest{5}, want.orMoved()
+		c.Basis.National = trust.Digest{5}
+		want = want.orMoved()
 	case "size":
 		c.Basis.Size++
 		want = want.orMoved()
@@ -150,7 +155,9 @@ func (d *driver) someBatch(t *rapid.T, p *consensustest.Province, last map[strin
 	case "second":
 		key = consensustest.Key(string(p.Code) + " second")
 	case "operator":
-		b.Authority, b.Operator, key = consensustest.Labour, true, p.OperatorKey()
+		b.Authority = consensustest.Labour
+		b.Operator = true
+		key = p.OperatorKey()
 	case "stranger":
 		key = consensustest.Key("stranger")
 	}
@@ -181,7 +188,8 @@ func (d *driver) appendBatches(t *rapid.T) {
 	if f.last == nil {
 		f, _ = fold(d.known, nil, nil)
 	}
-	size, next := uint64(len(d.now_.leaves[own])), uint64(0)
+	size := uint64(len(d.now_.leaves[own]))
+	next := uint64(0)
 	if q != nil {
 		next = q.Log.End
 	}
@@ -217,8 +225,10 @@ func (d *driver) appendBatches(t *rapid.T) {
 			want = wrongNumber
 		default:
 			positions = append(positions, next)
-			f.position[s.Digest], f.last[s.Authority] = next, s.Number
-			size, next = size+1, next+1
+			f.position[s.Digest] = next
+			f.last[s.Authority] = s.Number
+			size = size + 1
+			next = next + 1
 		}
 	}
 	reply := d.propose(c, want)
@@ -278,7 +288,8 @@ func (d *driver) signHead(t *rapid.T) {
 	if d.view().National == nil {
 		return
 	}
-	p, payload := d.world.Provinces[own], d.pending(own)
+	p := d.world.Provinces[own]
+	payload := d.pending(own)
 	if payload == nil {
 		return
 	}
@@ -292,7 +303,8 @@ func (d *driver) signHead(t *rapid.T) {
 	case 0:
 		h := consensustest.Must(head.Read(raw)).Head
 		h.Issued++
-		raw, want = consensustest.Must(h.Sign(p.HeadKey())), refused
+		raw = consensustest.Must(h.Sign(p.HeadKey()))
+		want = refused
 	case 1:
 		basis.National = trust.Digest{3}
 		if want == applied {

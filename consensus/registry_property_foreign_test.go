@@ -76,15 +76,19 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 	case "old":
 		h = p.Heads[rapid.IntRange(0, len(p.Heads)-1).Draw(t, "which")]
 		l = pinned(p, h)
-		c.Head, c.List, want = h.Raw, l.Raw, either
+		c.Head = h.Raw
+		c.List = l.Raw
+		want = either
 		if h.Log.Size > p.Tree.Size() { // of an abandoned log
 			return
 		}
 		c.From = min(c.From, h.Log.Size)
 	case "gap":
-		c.From, want = max(q.Log.Size, h.Log.Size)+1, either
+		c.From = max(q.Log.Size, h.Log.Size) + 1
+		want = either
 	case "basis":
-		c.Basis.National, want = trust.Digest{2}, want.orMoved()
+		c.Basis.National = trust.Digest{2}
+		want = want.orMoved()
 	case "another list":
 		forged := l.List
 		forged.NextUpdate++
@@ -102,7 +106,8 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 		}
 		other := q.Head.Head
 		other.Issued++
-		c.Head, want = consensustest.Must(other.Sign(p.HeadKey())), refused
+		c.Head = consensustest.Must(other.Sign(p.HeadKey()))
+		want = refused
 		h = q.Head
 	}
 	if to := h.Log.Size; c.From <= to && to <= uint64(len(p.Leaves)) {
@@ -117,7 +122,8 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 		// Leaves staged under another list would need a recheck, so they are dropped.
 		d.propose(&state.StageLeaves{Now: d.tick(t, 0), Province: foreign}, applied)
 	} else if q.Staged.Size > 0 {
-		c.StagedList, c.Basis.Size = staged, max(q.Log.Size, min(q.Staged.Size, h.Log.Size))
+		c.StagedList = staged
+		c.Basis.Size = max(q.Log.Size, min(q.Staged.Size, h.Log.Size))
 	}
 	d.propose(c, want)
 	now := d.view().Provinces[foreign]
@@ -160,7 +166,9 @@ func (d *driver) stageLeaves(t *rapid.T) {
 		if len(p.Leaves) == 0 {
 			return
 		}
-		c.From, c.Leaves, want = max(p.Tree.Size(), q.Log.Size, q.Staged.Size)+1, p.Leaves[:1], refused
+		c.From = max(p.Tree.Size(), q.Log.Size, q.Staged.Size) + 1
+		c.Leaves = p.Leaves[:1]
+		want = refused
 	} else if c.From < p.Tree.Size() {
 		c.Leaves = p.Leaves[c.From:rapid.Uint64Range(c.From, p.Tree.Size()).Draw(t, "to")]
 	}
@@ -203,7 +211,8 @@ func (d *driver) unsettle(t *rapid.T) {
 	if v.National == nil {
 		return
 	}
-	p, q := d.world.Provinces[own], v.Provinces[own]
+	p := d.world.Provinces[own]
+	q := v.Provinces[own]
 	entry, _ := v.National.Province(own)
 	if v.Recovering != nil || q.List == nil || q.List.Epoch != entry.Epoch || d.diverged() || rapid.IntRange(0, 2).Draw(t, "really") != 0 {
 		problem := fmt.Sprint("problem ", rapid.IntRange(0, 2).Draw(t, "problem"))
@@ -218,7 +227,8 @@ func (d *driver) unsettle(t *rapid.T) {
 	if q.Head != nil {
 		h.Issued = q.Head.Issued
 		if q.Head.Epoch == entry.Epoch {
-			published, h.Sequence = q.Head.Log, q.Head.Sequence
+			published = q.Head.Log
+			h.Sequence = q.Head.Sequence
 		}
 	}
 	h.Sequence += rapid.Uint64Range(1, 3).Draw(t, "ahead")
@@ -226,9 +236,12 @@ func (d *driver) unsettle(t *rapid.T) {
 	at := max(d.tick(t, 2), h.Issued)
 	f := consensustest.Must(fold(d.known, &q.List.Evaluated().List, leaves))
 	leaves = append(leaves, statuslog.Leaf{Position: q.Log.End, Recorded: at, Signed: d.someBatch(t, p, f.last)}.Marshal())
-	h.Issued, h.Log = at, national.LogState{Size: uint64(len(leaves)), Root: rootOf(leaves)}
+	h.Issued = at
+	h.Log = national.LogState{Size: uint64(len(leaves)), Root: rootOf(leaves)}
 	lost := consensustest.Must(head.Read(consensustest.Must(h.Sign(p.HeadKey()))))
-	d.lost, d.lostLeaves, d.lostList = lost, leaves, q.List.Raw()
+	d.lost = lost
+	d.lostLeaves = leaves
+	d.lostList = q.List.Raw()
 	d.propose(&state.StartRecovery{Now: d.tick(t, 0), Basis: d.basis(own), Head: lost.Raw}, applied)
 	if d.view().Recovering == nil {
 		t.Fatalf("head %d of the own province was shown, which the cluster lacks, and it is settled", lost.Sequence)

@@ -41,7 +41,8 @@ func beliefOf(t *rapid.T, r *bareReplica) belief {
 
 // checkStep checks that a command rolled nothing back.
 func checkStep(t *rapid.T, before, after belief) {
-	a, b := before.view, after.view
+	a := before.view
+	b := after.view
 	if b.Newest < a.Newest || b.Applied <= a.Applied {
 		t.Fatalf("newest %s, applied %d after %s, %d: want both to rise", b.Newest, b.Applied, a.Newest, a.Applied)
 	}
@@ -50,7 +51,8 @@ func checkStep(t *rapid.T, before, after belief) {
 		t.Fatalf("the national list went from %d to another one that is not above it", a.National.Sequence)
 	}
 	for _, code := range a.Codes() {
-		p, q := a.Provinces[code], b.Provinces[code]
+		p := a.Provinces[code]
+		q := b.Provinces[code]
 		if q == nil {
 			t.Fatalf("%s vanished", code)
 		}
@@ -174,7 +176,8 @@ func fold(known signatures, l *list.List, leaves [][]byte) (f folded, err error)
 
 // checkLog independently checks a log's positions, times and root, and each subject's events.
 func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province, leaves [][]byte) folded {
-	recorded, end := trust.Time(0), uint64(0)
+	recorded := trust.Time(0)
+	end := uint64(0)
 	for i, raw := range leaves {
 		leaf, err := statuslog.ReadLeaf(raw)
 		if err != nil || leaf.Position < end || leaf.Position >= p.Log.End {
@@ -245,7 +248,8 @@ func rootOf(leaves [][]byte) trust.Digest {
 		for 2*k < n {
 			k *= 2
 		}
-		left, right := rootOf(leaves[:k]), rootOf(leaves[k:])
+		left := rootOf(leaves[:k])
+		right := rootOf(leaves[k:])
 		return sm3.Sum([]byte{1}, left[:], right[:])
 	}
 }
@@ -256,7 +260,8 @@ func agree(t *rapid.T, heads []*head.Document, h *head.Document) {
 		if g.Epoch != h.Epoch || g.Digest == h.Digest {
 			continue
 		}
-		a, b := g, h
+		a := g
+		b := h
 		if a.Sequence > b.Sequence {
 			a, b = b, a
 		}

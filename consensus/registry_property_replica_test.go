@@ -153,7 +153,8 @@ func differ(a, b *registry.View) string {
 		return "provinces"
 	}
 	for _, code := range a.Codes() {
-		p, q := a.Provinces[code], b.Provinces[code]
+		p := a.Provinces[code]
+		q := b.Provinces[code]
 		switch {
 		case p.Log != q.Log:
 			return "log of " + string(code)

@@ -233,7 +233,8 @@ func (d *driver) follow(t *rapid.T) {
 }
 
 func (d *driver) give(n, again int) {
-	from, to := max(0, d.given-again), min(len(d.log), d.given+n)
+	from := max(0, d.given-again)
+	to := min(len(d.log), d.given+n)
 	before := d.b.applied()
 	for index, reply := range d.b.apply(d.log[from:to]) {
 		if index <= before {

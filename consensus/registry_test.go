@@ -164,7 +164,11 @@ func TestNoLeader(t *testing.T) {
 // Nodes keep their state across rolling and simultaneous restarts.
 func TestRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 20, time.Second, 5 })
+		c := startCluster(t, 3, func(cfg *Config) {
+			cfg.SnapshotThreshold = 20
+			cfg.SnapshotInterval = time.Second
+			cfg.TrailingLogs = 5
+		})
 		c.begin()
 		for number := range uint64(60) {
 			if number%20 == 10 {
@@ -197,7 +201,11 @@ func TestRestart(t *testing.T) {
 // A node that catches up by snapshot equals one that replayed the log. Its open read transactions stay valid.
 func TestSnapshotEqualsReplay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 2 })
+		c := startCluster(t, 3, func(cfg *Config) {
+			cfg.SnapshotThreshold = 10
+			cfg.SnapshotInterval = time.Second
+			cfg.TrailingLogs = 2
+		})
 		c.begin()
 		m := c.follower()
 		c.settle()

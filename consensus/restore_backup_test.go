@@ -59,7 +59,8 @@ func TestBackupHoldsTheState(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, want := view.Provinces[consensustest.Own].Log, m.View().Provinces[consensustest.Own].Log
+		got := view.Provinces[consensustest.Own].Log
+		want := m.View().Provinces[consensustest.Own].Log
 		if got != want || got.Size != 20 {
 			t.Errorf("log in the backup = %+v, want %+v with 20 leaves", got, want)
 		}

@@ -53,7 +53,8 @@ func TestInterruptedRestore(t *testing.T) {
 		if _, err := repair.Restore(cfg, bytes.NewReader(saved), repair.RestoreOptions{Force: true}); err != nil {
 			t.Fatal(err)
 		}
-		m.fs, m.logs = cfg.FS.(*vfs.MemFS), cfg.Logs.(*raft.InmemStore)
+		m.fs = cfg.FS.(*vfs.MemFS)
+		m.logs = cfg.Logs.(*raft.InmemStore)
 		c.start(m)
 		c.leader()
 		if got := m.View().Provinces[own].Log.Size; got != 1 {

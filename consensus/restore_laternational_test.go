@@ -74,8 +74,10 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 		v := *c.leader().View()
 		p := *v.Provinces[own]
 		entry := *p.Entry
-		entry.Epoch, entry.LogState = entry.Epoch+1, &national.LogState{Size: 1}
-		p.Entry, v.Provinces = &entry, maps.Clone(v.Provinces)
+		entry.Epoch = entry.Epoch + 1
+		entry.LogState = &national.LogState{Size: 1}
+		p.Entry = &entry
+		v.Provinces = maps.Clone(v.Provinces)
 		v.Provinces[own] = &p
 		for _, row := range []struct {
 			leaves  uint64
@@ -83,7 +85,8 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 			want    bool
 		}{{2, []trust.Province{foreign}, true}, {1, []trust.Province{foreign}, false}, {2, []trust.Province{foreign, own}, false}} {
 			old := ownHead(c, 1)
-			old.Log.Size, old.Log.Root = row.leaves, trust.Digest{1}
+			old.Log.Size = row.leaves
+			old.Log.Root = trust.Digest{1}
 			heard := []HeadReport{{Province: foreign, Heads: [][]byte{consensustest.Must(old.Sign(trusttest.NewKey()))}}}
 			v.Recovering = &registry.Recovering{Without: row.without}
 			found := c.leader().leader.Recoverer.Evaluate(&v, heard)
@@ -110,10 +113,18 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 		suspend := func(code trust.Province) func(*national.List) {
 			return func(l *national.List) {
 				p := &l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == code })]
-				p.History, p.Status, p.Since, p.Reason = []national.Period{{Status: p.Status, Since: p.Since}}, national.Suspended, now(), "test"
+				p.History = []national.Period{{Status: p.Status, Since: p.Since}}
+				p.Status = national.Suspended
+				p.Since = now()
+				p.Reason = "test"
 			}
 		}
-		const second, down, gone, late = "340000", "350000", "360000", "370000"
+		const (
+			second = "340000"
+			down   = "350000"
+			gone   = "360000"
+			late   = "370000"
+		)
 		for _, code := range []trust.Province{second, down, gone, late} {
 			c.world.Admit(code)
 		}

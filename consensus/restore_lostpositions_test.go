@@ -30,7 +30,10 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				c.begin()
 				var saved []byte
 				var stands national.LogState // the coordinator will name it, so the cluster must have it
-				growOwn(c, func(m *node) { saved, stands = backupOf(t, m), logOf(m, own) })
+				growOwn(c, func(m *node) {
+					saved = backupOf(t, m)
+					stands = logOf(m, own)
+				})
 				c.push(6, "lost")
 				if test.epochs > 1 {
 					c.newEpoch(own, firstLeaves(c.published(), 5))
@@ -90,7 +93,11 @@ func firstLeaves(m *node, size uint64) national.LogState {
 // publishIn publishes the first trust list of an epoch.
 func (c *cluster) publishIn(epoch uint64) {
 	c.t.Helper()
-	l := c.world.Provinces[own].NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = epoch, 1, trust.Digest{} })
+	l := c.world.Provinces[own].NextList(func(l *list.List) {
+		l.Epoch = epoch
+		l.Number = 1
+		l.Previous = trust.Digest{}
+	})
 	if err := c.leader().PublishList(c.t.Context(), l.Raw); err != nil {
 		c.t.Fatal(err)
 	}

@@ -58,7 +58,11 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 					first = l
 				} else {
 					d.newEpoch(own, last.Log)
-					first = p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
+					first = p.NextList(func(l *list.List) {
+						l.Epoch = 2
+						l.Number = 1
+						l.Previous = trust.Digest{}
+					})
 				}
 				if err := m.Cluster().GiveUp(t.Context(), foreign); err != nil {
 					t.Fatal(err)

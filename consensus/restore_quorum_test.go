@@ -155,7 +155,8 @@ func TestInterruptedRecovery(t *testing.T) {
 	how := repair.RecoverOptions{Lost: []string{"n1", "n2"}, NoOtherProvince: true}
 	cut := func() {
 		t.Helper()
-		cfg, moved := cfg, false
+		cfg := cfg
+		moved := false
 		cfg.FS = consensustest.NewFaultyFS(store.Disk, func(op consensustest.Op) consensustest.Fault {
 			if moved {
 				return consensustest.Failed // and so does everything that follows
@@ -177,7 +178,8 @@ func TestInterruptedRecovery(t *testing.T) {
 	}
 	cut() // again: the first cut is undone
 	alone := cfg
-	alone.Members, alone.Bootstrap = []Member{{ID: cfg.NodeID, Address: cfg.Address(cfg.NodeID)}}, true
+	alone.Members = []Member{{ID: cfg.NodeID, Address: cfg.Address(cfg.NodeID)}}
+	alone.Bootstrap = true
 	if r, err := Open(alone); !errors.Is(err, ErrWrongDir) {
 		if err == nil {
 			r.Close()

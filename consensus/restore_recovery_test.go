@@ -81,7 +81,8 @@ func (o *others) hold(t *testing.T, m *node) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	p := m.View().Provinces[consensustest.Own]
-	o.own, o.list = p, p.List.Raw()
+	o.own = p
+	o.list = p.List.Raw()
 	var err error
 	if o.leaves, err = m.Leaves(consensustest.Own, 0, p.Head.Log.Size, 1<<30); err != nil {
 		t.Fatal(err)
@@ -326,7 +327,10 @@ func TestPeerShowsALostHead(t *testing.T) {
 		lost := world.own.Head
 		c.stop(c.nodes[0])
 
-		d := c.restored(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Federation = nil, nil })
+		d := c.restored(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, func(cfg *Config) {
+			cfg.HeadKeys = nil
+			cfg.Federation = nil
+		})
 		d.awaitRecovery()
 		m := d.leader()
 		err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)})
@@ -404,7 +408,11 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		d.newEpoch(consensustest.Own, firstLog)
 		d.awaitRecovery()
 		own := c.world.Provinces[consensustest.Own]
-		err := m.PublishList(t.Context(), own.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw)
+		err := m.PublishList(t.Context(), own.NextList(func(l *list.List) {
+			l.Epoch = 2
+			l.Number = 1
+			l.Previous = trust.Digest{}
+		}).Raw)
 		if err != nil {
 			t.Fatal(err)
 		}

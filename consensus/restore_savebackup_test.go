@@ -28,10 +28,12 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 		n, err := w.Write(saved)
 		return int64(n), err
 	}
-	kept, failed := 0, 0
+	kept := 0
+	failed := 0
 	for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
 		for k := 1; ; k++ {
-			disk, hit := vfs.NewCrashableMem(), consensustest.Op{}
+			disk := vfs.NewCrashableMem()
+			hit := consensustest.Op{}
 			faulty := consensustest.NewFaultyFS(disk, func(op consensustest.Op) consensustest.Fault {
 				if op.N != k {
 					return consensustest.None

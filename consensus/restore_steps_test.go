@@ -40,7 +40,8 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 			for k, hit := 1, "begin"; hit != ""; k++ {
 				hit = ""
 				old := m.fs.CrashClone(vfs.CrashCloneCfg{})
-				cfg, n := c.config(m), 0
+				cfg := c.config(m)
+				n := 0
 				cfg.FS = consensustest.NewFaultyFS(old, func(op consensustest.Op) consensustest.Fault {
 					if strings.Contains(op.Path, "/state/") { // the tests of package store fail these
 						return consensustest.None
@@ -96,7 +97,8 @@ func restoreBackup(cfg Config, saved []byte) error {
 func stateLeft(t *testing.T, what string, c *cluster, m *node, disk *vfs.MemFS) string {
 	t.Helper()
 	cfg := c.config(m)
-	cfg.FS, cfg.Logs = disk, raft.NewInmemStore()
+	cfg.FS = disk
+	cfg.Logs = raft.NewInmemStore()
 	if err := cfg.Fill(); err != nil {
 		t.Fatal(err)
 	}

@@ -77,10 +77,12 @@ func TestRestoreRefuses(t *testing.T) {
 			{"another province", saved, repair.RestoreOptions{Force: true}, func(c *Config) { c.Own = consensustest.Foreign }, repair.ErrRestore},
 			{"another pin", saved, repair.RestoreOptions{Force: true}, func(c *Config) { c.Pin[0] ^= 1 }, repair.ErrRestore},
 			{"another cluster", saved, repair.RestoreOptions{}, func(c *Config) {
-				c.Dir, c.Members = "elsewhere", append(slices.Clone(c.Members), Member{ID: "n2", Address: "n2"})
+				c.Dir = "elsewhere"
+				c.Members = append(slices.Clone(c.Members), Member{ID: "n2", Address: "n2"})
 			}, repair.ErrRestore},
 			{"another node's directory", saved, repair.RestoreOptions{}, func(c *Config) {
-				c.NodeID, c.Members = "n9", []Member{{ID: "n9", Address: "n9"}}
+				c.NodeID = "n9"
+				c.Members = []Member{{ID: "n9", Address: "n9"}}
 			}, repair.ErrRestore},
 			{"below what is there", saved, repair.RestoreOptions{}, func(*Config) {}, repair.ErrRestore},
 			{"cut short", cut, repair.RestoreOptions{Force: true}, func(*Config) {}, backup.ErrInvalid},

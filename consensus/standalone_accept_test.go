@@ -15,13 +15,16 @@ import (
 )
 
 func TestALyingUpstreamChangesNothing(t *testing.T) {
-	w, ctx := newWorld(t), t.Context()
+	w := newWorld(t)
+	ctx := t.Context()
 	r := w.open()
 	old := w.revoke()
 	w.check(r.AcceptUpdate(ctx, w.revoke("a")))
 	next := w.revoke("b")
 
-	changed, short, forged := next, next, next
+	changed := next
+	short := next
+	forged := next
 	changed.Leaves = [][]byte{next.Leaves[0], slices.Clone(next.Leaves[1])}
 	changed.Leaves[1][len(changed.Leaves[1])-1] ^= 1
 	short.Leaves = next.Leaves[:1]
@@ -65,7 +68,8 @@ func TestContradictionsAreKept(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			w.NextNational(nil)
-			r, first := w.open(), w.revoke("a")
+			r := w.open()
+			first := w.revoke("a")
 			w.check(r.AcceptUpdate(t.Context(), first))
 			present(w, r, first.Head, w.p.Restart().NextHead(start, func(h *head.Head) { h.Sequence = 1 }).Raw)
 			rival := w.Rival(func(l *national.List) { l.NextUpdate++ })

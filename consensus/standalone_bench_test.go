@@ -15,10 +15,13 @@ import (
 // folder, amid flushes and compactions, and must find the last event.
 func BenchmarkAccept(b *testing.B) {
 	w := newWorld(b)
-	w.cfg.FS, w.cfg.Dir = nil, b.TempDir()
+	w.cfg.FS = nil
+	w.cfg.Dir = b.TempDir()
 	r := w.open()
 	w.check(r.AcceptUpdate(b.Context(), w.revoke()))
-	events, n, slowest := make([]statuslog.Event, statuslog.MaxEvents), 0, time.Duration(0)
+	events := make([]statuslog.Event, statuslog.MaxEvents)
+	n := 0
+	slowest := time.Duration(0)
 	for b.Loop() {
 		b.StopTimer()
 		from := w.p.Tree.Size()

@@ -20,7 +20,9 @@ func TestReadWhileTheMirrorWrites(t *testing.T) {
 	for name, keys := range map[string]*atrest.Keys{"plain": nil, "encrypted": must(atrest.NewKeys(consensustest.Key("storage")))} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.cfg.FS, w.cfg.Dir, w.cfg.Storage = nil, t.TempDir(), keys
+			w.cfg.FS = nil
+			w.cfg.Dir = t.TempDir()
+			w.cfg.Storage = keys
 			r := w.open()
 			w.check(r.AcceptUpdate(t.Context(), w.revoke("0")))
 			first := must(standalone.Read(w.cfg.Dir, standalone.Config{Storage: keys}))

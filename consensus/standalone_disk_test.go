@@ -85,7 +85,8 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	broken.Store(true)
 	go func() { t.Errorf("AcceptUpdate() returned %v", r.AcceptUpdate(t.Context(), w.revoke("a"))) }()
 	var stop *replica.StopError
-	code, err := <-exits, r.Run(t.Context())
+	code := <-exits
+	err := r.Run(t.Context())
 	if code != replica.ExitStorage || !errors.As(err, &stop) || r.View().National != nil {
 		t.Errorf("exit code %d, Run() = %v, national list %v; want %d, a StopError and none", code, err, r.View().National, replica.ExitStorage)
 	}
@@ -189,7 +190,9 @@ func TestDamagedFilesOfAMirror(t *testing.T) {
 	for _, pattern := range []string{"CURRENT", "CHECKSUMS", "*/MANIFEST-*", "*/*.log", "*/*.sst"} {
 		t.Run(pattern, func(t *testing.T) {
 			w := newWorld(t)
-			w.cfg.FS, w.cfg.Dir, w.cfg.Exit = nil, t.TempDir(), func(int) {}
+			w.cfg.FS = nil
+			w.cfg.Dir = t.TempDir()
+			w.cfg.Exit = func(int) {}
 			for _, handle := range []string{"in a table", "in the log"} {
 				r := w.open()
 				w.check(r.AcceptUpdate(t.Context(), w.revoke(handle)))

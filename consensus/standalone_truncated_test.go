@@ -29,12 +29,20 @@ func invented(handle string) statuslog.Entry {
 }
 
 func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
-	w, ctx := newWorld(t), t.Context()
+	w := newWorld(t)
+	ctx := t.Context()
 	witness := w.open()
 	w.check(witness.AcceptUpdate(ctx, w.revoke("again", "lost")))
 	w.p.Restart()
-	w.nextEntry(func(e *national.Province) { e.Epoch, e.LogState = 2, &national.LogState{Root: w.p.Tree.Root()} })
-	w.p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
+	w.nextEntry(func(e *national.Province) {
+		e.Epoch = 2
+		e.LogState = &national.LogState{Root: w.p.Tree.Root()}
+	})
+	w.p.NextList(func(l *list.List) {
+		l.Epoch = 2
+		l.Number = 1
+		l.Previous = trust.Digest{}
+	})
 	next := w.revoke("again")
 	w.check(witness.AcceptNational(ctx, w.Raws()))
 	w.check(witness.AcceptUpdate(ctx, next))
@@ -54,7 +62,8 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 
 			_, before := truncatedOf(r)
 			harmless := invented("innocent") // another upstream names the same position
-			harmless.Status, harmless.Expires = statuslog.StatusValid, statuslog.NoEnd-1
+			harmless.Status = statuslog.StatusValid
+			harmless.Expires = statuslog.NoEnd - 1
 			w.check(r.ImportTruncated(ctx, code, []statuslog.Entry{invented("again"), invented("innocent"), harmless}))
 			wantStatus(t, r, "again", statuslog.StatusRevoked)
 			wantStatus(t, r, "innocent", statuslog.StatusInDoubt)
@@ -80,12 +89,20 @@ func TestTruncatedEventsReachAMirrorThatNeverHadThem(t *testing.T) {
 }
 
 func TestLongReportsAreWholeOrRefused(t *testing.T) {
-	w, ctx := newWorld(t), t.Context()
+	w := newWorld(t)
+	ctx := t.Context()
 	r := w.open()
 	w.check(r.AcceptUpdate(ctx, w.revoke("lost", "lost too")))
 	w.p.Restart()
-	w.nextEntry(func(e *national.Province) { e.Epoch, e.LogState = 2, &national.LogState{Root: w.p.Tree.Root()} })
-	w.p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
+	w.nextEntry(func(e *national.Province) {
+		e.Epoch = 2
+		e.LogState = &national.LogState{Root: w.p.Tree.Root()}
+	})
+	w.p.NextList(func(l *list.List) {
+		l.Epoch = 2
+		l.Number = 1
+		l.Previous = trust.Digest{}
+	})
 	w.check(r.AcceptNational(ctx, w.Raws()))
 	w.check(r.AcceptUpdate(ctx, w.revoke()))
 	ends := make([]statuslog.Entry, state.MaxReportedEvents-1)

@@ -27,7 +27,8 @@ func (c *cluster) nextEntry(code trust.Province, change func(*national.Province)
 
 func setStatus(e *national.Province, status national.Status) {
 	e.History = append(slices.Clone(e.History), national.Period{Status: e.Status, Since: e.Since})
-	e.Status, e.Since = status, e.Since+1
+	e.Status = status
+	e.Since = e.Since + 1
 }
 
 func (c *cluster) compromised(last *head.Document) *national.Document {
@@ -41,7 +42,8 @@ func (c *cluster) compromised(last *head.Document) *national.Document {
 func (c *cluster) afterCompromise(pinned *list.Document) (*national.Document, *list.Document) {
 	n := c.nextEntry(pinned.Province, func(e *national.Province) {
 		setStatus(e, national.Admitted)
-		e.Epoch, e.LogState = 2, &e.Compromised.Log
+		e.Epoch = 2
+		e.LogState = &e.Compromised.Log
 		e.ListKeys = []national.Key{consensustest.Must(national.NewKey(consensustest.Key("new list"), national.RoleList, e.Code))}
 		e.HeadKeys = []national.Key{consensustest.Must(national.NewKey(consensustest.Key("new head"), national.RoleHead, e.Code))}
 	})
@@ -52,7 +54,8 @@ func (c *cluster) afterCompromise(pinned *list.Document) (*national.Document, *l
 
 func thiefsAnchor(l *list.List) {
 	a := l.Anchors[len(l.Anchors)-1]
-	a.ID, a.StatusKeys = "thief", []list.StatusKey{{Key: consensustest.Key("thief").Public()}}
+	a.ID = "thief"
+	a.StatusKeys = []list.StatusKey{{Key: consensustest.Key("thief").Public()}}
 	l.Anchors = append(l.Anchors, a)
 }
 
@@ -130,7 +133,8 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				n, first := c.afterCompromise(pinned)
 				c.mustAccept(n)
 				h := last.Head
-				h.Epoch, h.TrustList.Digest = 2, first.Digest
+				h.Epoch = 2
+				h.TrustList.Digest = first.Digest
 				accept(registry.Update{Province: foreign, Head: consensustest.Must(h.Sign(consensustest.Key("new head"))), List: first.Raw, From: 1}, true)
 				if held := c.leader().View().Provinces[foreign]; !held.Counts() || held.Shrunk != "" {
 					t.Errorf("the list of epoch 2 counts: %v, shrunk: %q, want true and nothing", held.Counts(), held.Shrunk)
@@ -152,7 +156,8 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 				clock := new(jumpingClock)
 				c := startCluster(t, 3, clock.set)
 				c.begin()
-				p, m := c.world.Provinces[own], c.leader()
+				p := c.world.Provinces[own]
+				m := c.leader()
 				consensustest.Must(m.AppendBatch(t.Context(), p.Batch(1, suspended("a"))))
 				last := c.published().View().Provinces[own].Head
 				clock.jump(time.Hour) // of the heads within an hour, a cluster remembers the last
@@ -200,7 +205,8 @@ func TestWithdrawnProvinceGivesNoReceipt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
-		p, m := c.world.Provinces[own], c.leader()
+		p := c.world.Provinces[own]
+		m := c.leader()
 		last := c.published().View().Provinces[own].Head.Compromise().Head
 		c.mustAccept(c.nextEntry(own, func(e *national.Province) { setStatus(e, national.Suspended) }))
 		c.push(1, "counts after a readmission")
@@ -245,7 +251,10 @@ func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 		c.begin()
 		batch := c.world.Provinces[own].Batch(1, consensustest.Revoked("x"))
 		saved := unpublishedBackup(c, batch)
-		e := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.HeadKeys, cfg.Federation = nil, &others{silent: true} })
+		e := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
+			cfg.HeadKeys = nil
+			cfg.Federation = &others{silent: true}
+		})
 		c.stop(c.nodes[0])
 		pin := *c.restored(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head
 		e.eventually("a leaf saved as unpublished", func() bool { return logOf(e.leader(), own).Size == 0 })

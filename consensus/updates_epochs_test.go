@@ -61,7 +61,11 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 		checkEvents(t, m, own, consensustest.Revoked("1"), 1)
 		checkEvents(t, m, own, consensustest.Revoked("2"), 1)
 		old := m.View().Provinces[own].Head
-		err = m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw)
+		err = m.PublishList(t.Context(), p.NextList(func(l *list.List) {
+			l.Epoch = 2
+			l.Number = 1
+			l.Previous = trust.Digest{}
+		}).Raw)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +112,11 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 		}
 		before := logOf(c.published(), own)
 		c.newEpoch(own, national.LogState{Size: 1, Root: trust.Digest{9}})
-		err := m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }).Raw)
+		err := m.PublishList(t.Context(), p.NextList(func(l *list.List) {
+			l.Epoch = 2
+			l.Number = 1
+			l.Previous = trust.Digest{}
+		}).Raw)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -130,7 +138,11 @@ func TestNewEpochWithAnotherLogStops(t *testing.T) {
 		if m.View().Provinces[own].Diverged {
 			t.Error("Diverged after an epoch that names the own log = true, want false")
 		}
-		err = m.PublishList(t.Context(), p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 3, 1, trust.Digest{} }).Raw)
+		err = m.PublishList(t.Context(), p.NextList(func(l *list.List) {
+			l.Epoch = 3
+			l.Number = 1
+			l.Previous = trust.Digest{}
+		}).Raw)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -165,7 +177,11 @@ func TestNewEpochDropsAForeignLog(t *testing.T) {
 		if got := m.View().Age(foreign, now()); got.Freshness != registry.Unavailable {
 			t.Errorf("a province without its log is %s, want unavailable: its revocations are not here", got.Freshness)
 		}
-		l = other.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
+		l = other.NextList(func(l *list.List) {
+			l.Epoch = 2
+			l.Number = 1
+			l.Previous = trust.Digest{}
+		})
 		other.NextHead(now(), nil)
 		if err := m.AcceptUpdate(t.Context(), update(other, l, 0)); err != nil {
 			t.Fatal(err)

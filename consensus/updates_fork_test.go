@@ -35,8 +35,10 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		second := p.NextHead(now(), nil)
 		proof := evidence.Proof{Kind: evidence.Leaves, Province: foreign, A: first.Raw, B: second.Raw, Fork: statuslogtest.Fork(t, mine, p.Leaves)}
 
-		moved, fork := proof, *proof.Fork
-		fork.Index, moved.Fork = 1, &fork
+		moved := proof
+		fork := *proof.Fork
+		fork.Index = 1
+		moved.Fork = &fork
 		if got := codeOf(m.AcceptProof(t.Context(), moved)); got != trust.Malformed && got != trust.RootMismatch {
 			t.Errorf("AcceptProof(a fork that proves nothing) = %q, want a refusal of the fork", got)
 		}

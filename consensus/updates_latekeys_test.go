@@ -29,7 +29,8 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 			t.Fatal(err)
 		}
 		checkEvents(t, m, foreign, event, 0)
-		got, want := m.View().Provinces[foreign].NotCounting, (registry.Uncounted{{Why: string(statuslog.NoKey)}})
+		got := m.View().Provinces[foreign].NotCounting
+		want := (registry.Uncounted{{Why: string(statuslog.NoKey)}})
 		if !slices.Equal(got, want) {
 			t.Errorf("NotCounting = %v, want %v", got, want)
 		}

@@ -89,20 +89,28 @@ func newModel(t *testing.T) *model {
 		change(&h)
 		return consensustest.Must(h.Sign(p.HeadKey()))
 	}
-	update("head 4", sign(second.Head, func(h *head.Head) { h.Sequence, h.Issued = 4, h.Issued+2 }), two, 2, true)
+	update("head 4", sign(second.Head, func(h *head.Head) {
+		h.Sequence = 4
+		h.Issued = h.Issued + 2
+	}), two, 2, true)
 
 	// Attacks by a thief of the head key and by any peer.
 	update("another head 2", sign(second.Head, func(h *head.Head) { h.Issued++ }), two, 2, false)
 	update("head 3 with the list before", sign(second.Head, func(h *head.Head) {
-		h.Sequence, h.TrustList = 3, first.TrustList
+		h.Sequence = 3
+		h.TrustList = first.TrustList
 		h.Issued++
 	}), one, 2, false)
 	update("head 3 with the log before", sign(second.Head, func(h *head.Head) {
-		h.Sequence, h.Log = 3, first.Log
+		h.Sequence = 3
+		h.Log = first.Log
 		h.Issued++
 	}), two, 1, false)
 	update("a head far ahead", sign(second.Head, func(h *head.Head) { h.Sequence = 1 << 40 }), two, 2, false)
-	update("a head of the next year", sign(second.Head, func(h *head.Head) { h.Sequence, h.Issued = 3, h.Issued+31_536_000 }), two, 2, false)
+	update("a head of the next year", sign(second.Head, func(h *head.Head) {
+		h.Sequence = 3
+		h.Issued = h.Issued + 31_536_000
+	}), two, 2, false)
 	update("a head of an epoch to come", sign(second.Head, func(h *head.Head) { h.Epoch = 3 }), two, 2, false)
 	update("head 3 with a list of its own", sign(second.Head, func(h *head.Head) {
 		h.Sequence = 3
@@ -113,10 +121,12 @@ func newModel(t *testing.T) *model {
 	stranger := second.Head
 	update("a stranger's head", consensustest.Must(stranger.Sign(consensustest.Key("stranger"))), two, 2, false)
 	unlisted := two.List
-	unlisted.Number, unlisted.Anchors = 3, nil
+	unlisted.Number = 3
+	unlisted.Anchors = nil
 	emptied := consensustest.Must(list.Read(consensustest.Must(unlisted.Sign(p.HeadKey()))))
 	update("a list under the head key", sign(second.Head, func(h *head.Head) {
-		h.Sequence, h.TrustList = 3, head.ListRef{Number: 3, Digest: emptied.Digest}
+		h.Sequence = 3
+		h.TrustList = head.ListRef{Number: 3, Digest: emptied.Digest}
 	}), emptied, 2, false)
 
 	lists := func(name string, honest bool, docs ...*national.Document) {
@@ -127,7 +137,8 @@ func newModel(t *testing.T) *model {
 	w.NextNational(func(l *national.List) {
 		for i := range l.Provinces {
 			if l.Provinces[i].Code == foreign {
-				l.Provinces[i].Epoch, l.Provinces[i].LogState = 2, &stands
+				l.Provinces[i].Epoch = 2
+				l.Provinces[i].LogState = &stands
 			}
 		}
 	})
@@ -149,7 +160,11 @@ func newModel(t *testing.T) *model {
 		p.Tree.Append(leaf)
 	}
 	m.roots[p.Tree.Root()] = true
-	three := publish(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
+	three := publish(func(l *list.List) {
+		l.Epoch = 2
+		l.Number = 1
+		l.Previous = trust.Digest{}
+	})
 	third := p.NextHead(consensustest.Start+40, nil)
 	update("head 1 of epoch 2", third.Raw, three, 2, true)
 	return m
@@ -295,11 +310,13 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 		return
 	}
 	if from.view != nil && from.view.National != nil {
-		a, b := from.view, to.view
+		a := from.view
+		b := to.view
 		if b.National.Sequence < a.National.Sequence || (b.National.Sequence == a.National.Sequence && b.National.Digest != a.National.Digest) {
 			fail("the national list fell, or was replaced under its number")
 		}
-		was, is := a.Provinces[foreign], b.Provinces[foreign]
+		was := a.Provinces[foreign]
+		is := b.Provinces[foreign]
 		if was.Head != nil && (is.Head == nil || is.Head.Epoch < was.Head.Epoch || (is.Head.Epoch == was.Head.Epoch && is.Head.Sequence < was.Head.Sequence)) {
 			fail("the head was rolled back")
 		}

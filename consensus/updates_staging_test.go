@@ -23,7 +23,8 @@ func grow(p *consensustest.Province, n int) {
 
 // stretch is an update's leaves [from, to).
 func stretch(u registry.Update, p *consensustest.Province, from, to int) registry.Update {
-	u.From, u.Leaves = uint64(from), p.Leaves[from:to]
+	u.From = uint64(from)
+	u.Leaves = p.Leaves[from:to]
 	return u
 }
 
@@ -157,7 +158,9 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 					t.Fatal(err)
 				}
 				first := u
-				first.Head, first.From, first.Leaves = lower.Raw, 21, nil
+				first.Head = lower.Raw
+				first.From = 21
+				first.Leaves = nil
 				if err := m.AcceptUpdate(t.Context(), first); err != nil {
 					t.Fatal(err)
 				}

@@ -157,7 +157,8 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			raw := consensustest.Must(l.Sign(p.ListKey()))
 			h := p.Heads[1].Head
 			h.TrustList.Digest = consensustest.Must(list.Read(raw)).Digest
-			u.List, u.Head = raw, resign(h, p.HeadKey())
+			u.List = raw
+			u.Head = resign(h, p.HeadKey())
 			return u
 		}},
 		{"leaf missing", trust.RootMismatch, func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
@@ -229,7 +230,8 @@ func withLeaf(p *consensustest.Province, u registry.Update, recorded trust.Time)
 	tree.Append(leaf)
 	h := p.Heads[1].Head
 	h.Log.Root = tree.Root()
-	u.Head, u.Leaves = consensustest.Must(h.Sign(p.HeadKey())), [][]byte{leaf}
+	u.Head = consensustest.Must(h.Sign(p.HeadKey()))
+	u.Leaves = [][]byte{leaf}
 	return u
 }
 
@@ -276,7 +278,11 @@ func TestEquivocationIsKept(t *testing.T) {
 		if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
 			t.Fatal(err)
 		}
-		next := p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
+		next := p.NextList(func(l *list.List) {
+			l.Epoch = 2
+			l.Number = 1
+			l.Previous = trust.Digest{}
+		})
 		p.NextHead(now(), nil)
 		if err := m.AcceptUpdate(t.Context(), update(p, next, 0)); err != nil {
 			t.Fatal(err)
@@ -345,7 +351,9 @@ func TestWritesAreRefused(t *testing.T) {
 			t.Errorf("PublishList(the one in force) = %v, want no error", err)
 		}
 		l := p.Lists[0].List
-		l.Number, l.Previous, l.Anchors = 2, p.Lists[0].Digest, l.Anchors[:1]
+		l.Number = 2
+		l.Previous = p.Lists[0].Digest
+		l.Anchors = l.Anchors[:1]
 		err = m.PublishList(t.Context(), consensustest.Must(l.Sign(p.ListKey())))
 		if codeOf(err) != trust.WrongSuccession {
 			t.Errorf("PublishList(without an anchor that was there) = %v, want %s", err, trust.WrongSuccession)
@@ -362,7 +370,8 @@ func TestOlderListIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
-		m, p := c.leader(), c.world.Provinces[own]
+		m := c.leader()
+		p := c.world.Provinces[own]
 		if err := m.PublishList(t.Context(), p.NextList(nil).Raw); err != nil {
 			t.Fatal(err)
 		}

@@ -55,7 +55,8 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := startCluster(t, 1, nil)
 				c.begin()
-				p, ago := c.world.Provinces[foreign], now()-3*dayLong
+				p := c.world.Provinces[foreign]
+				ago := now() - 3*dayLong
 				accept := func(l *list.Document) {
 					t.Helper()
 					p.NextHead(now(), nil)
@@ -63,7 +64,8 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				kept, again := p.Batch(1, consensustest.Revoked("kept")), p.Batch(2, consensustest.Revoked("again"))
+				kept := p.Batch(1, consensustest.Revoked("kept"))
+				again := p.Batch(2, consensustest.Revoked("again"))
 				p.Append(ago, kept)
 				p.Append(ago, again)
 				p.Append(ago, p.Batch(3, suspended("lifted"), suspended("disowned"), consensustest.Revoked("lost"), consensustest.Revoked("overruled")))
@@ -72,7 +74,9 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				renewed := lifted("linked")
 				renewed.Expires = statuslog.NoEnd
 				linked := renewed
-				linked.Effective, linked.Expires, linked.Licence = renewed.Effective-2, renewed.Effective-1, &trust.Subject{1}
+				linked.Effective = renewed.Effective - 2
+				linked.Expires = renewed.Effective - 1
+				linked.Licence = &trust.Subject{1}
 				p.Append(ago, p.Batch(4, lifted("lifted"), overruled, linked, renewed))
 				accept(p.NextList(nil))
 
@@ -89,7 +93,11 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				p.Append(ago+1, again)
 				p.Append(ago+1, p.Batch(3, lifted("disowned")))
 				p.Append(ago+1, p.Batch(4, consensustest.Revoked("last")))
-				accept(p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }))
+				accept(p.NextList(func(l *list.List) {
+					l.Epoch = 2
+					l.Number = 1
+					l.Previous = trust.Digest{}
+				}))
 				checkDoubts(t, c.leader(), "lost", "overruled")
 
 				c.stop(c.nodes[0])

@@ -91,7 +91,8 @@ func runVector(t *testing.T, v *vector.Vector) {
 
 	for i, in := range v.Inputs {
 		r.clock.Store(int64(cmp.Or(in.Clock, v.Clock)))
-		got, err := vector.Accepted, r.offer(&in)
+		got := vector.Accepted
+		err := r.offer(&in)
 		if refusal, ok := trust.AsRefusal(err); ok {
 			got = string(refusal.Code)
 		} else if err != nil {
@@ -160,7 +161,8 @@ func (r *vectorReader) status(tx *state.ReadTx, q *vector.Status, validAt trust.
 		return unavailable
 	}
 	r.check(err)
-	subjects, missing := []trust.Subject{q.Subject}, 0
+	subjects := []trust.Subject{q.Subject}
+	missing := 0
 	if q.Handle != "" {
 		subjects[0] = statuslog.HandleSubject(must(hex.DecodeString(q.Handle)))
 	} else if q.Identifier != "" {

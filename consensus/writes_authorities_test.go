@@ -15,7 +15,8 @@ func TestEventsOfOneAuthority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
-		m, p := c.leader(), c.world.Provinces[own]
+		m := c.leader()
+		p := c.world.Provinces[own]
 		event := consensustest.Revoked("a")
 		about := make([]statuslog.Event, statuslog.MaxEvents)
 		for i := range about {

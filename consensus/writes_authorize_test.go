@@ -30,7 +30,8 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		})
 		c.begin()
 		c.settle()
-		liar, target := c.follower(), c.leader()
+		liar := c.follower()
+		target := c.leader()
 		p := c.world.Provinces[own]
 		forged := slices.Clone(p.Batch(1, consensustest.Revoked("a")))
 		forged[len(forged)-1] ^= 1
@@ -38,7 +39,8 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		forgedList := foreignHead.NextList(nil).Raw
 		events := revokedNow("b")
 		heartbeat := statuslog.Heartbeat{Authority: consensustest.Police}
-		signAs, removal := leader.Events{Authority: consensustest.Labour, Events: events}, members.Remove{ID: target.id, Force: true}
+		signAs := leader.Events{Authority: consensustest.Labour, Events: events}
+		removal := members.Remove{ID: target.id, Force: true}
 		for _, test := range []struct {
 			name  string
 			q     any

@@ -23,7 +23,8 @@ func TestCRLRollback(t *testing.T) {
 		}
 		certificate := statuslog.Event{Kind: statuslog.KindCertificate, Subject: trust.Subject{1}, Status: statuslog.StatusSuspended, Effective: now}
 		lifted := certificate
-		lifted.Status, lifted.Effective = statuslog.StatusValid, now+1
+		lifted.Status = statuslog.StatusValid
+		lifted.Effective = now + 1
 		second := certificate
 		second.Subject = trust.Subject{0xff}
 		number := uint64(0)
@@ -67,7 +68,8 @@ func TestCRLRollback(t *testing.T) {
 		var subjects []trust.Subject
 		var events []int
 		err = d.Subjects(own, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, entries []statuslog.Entry) error {
-			subjects, events = append(subjects, s), append(events, len(entries))
+			subjects = append(subjects, s)
+			events = append(events, len(entries))
 			return nil
 		})
 		if err != nil || len(subjects) != 2 || subjects[0] != certificate.Subject || subjects[1] != second.Subject || events[0] != 2 || events[1] != 1 {

@@ -15,7 +15,8 @@ func TestDisputes(t *testing.T) {
 		w := consensustest.New()
 		c := startClusterIn(t, w, 3, nil)
 		c.begin()
-		m, p := c.follower(), c.world.Provinces[foreign]
+		m := c.follower()
+		p := c.world.Provinces[foreign]
 		e := statuslog.DisputeEvent(trust.Subject{1}, true)
 		e.Effective = now()
 		b := statuslog.Batch{Province: foreign, Authority: statuslog.DisputeAuthority, Number: 1, Time: now(), Operator: true, Events: []statuslog.Event{e}}

@@ -14,14 +14,19 @@ func TestDroppedSubjectKeyIsMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.begin()
-		p, first, second := c.world.Provinces[foreign], trust.Digest{1}, trust.Digest{2}
+		p := c.world.Provinces[foreign]
+		first := trust.Digest{1}
+		second := trust.Digest{2}
 		for _, step := range []struct {
 			current trust.Digest
 			earlier []trust.Digest
 			dropped bool
 		}{{first, nil, false}, {second, nil, true}, {second, []trust.Digest{first}, false}} {
 			time.Sleep(time.Second)
-			l := p.NextList(func(l *list.List) { l.SubjectKeyDigest, l.EarlierSubjectKeys = step.current, step.earlier })
+			l := p.NextList(func(l *list.List) {
+				l.SubjectKeyDigest = step.current
+				l.EarlierSubjectKeys = step.earlier
+			})
 			p.NextHead(now(), nil)
 			if err := c.leader().AcceptUpdate(t.Context(), update(p, l, 0)); err != nil {
 				t.Fatal(err)

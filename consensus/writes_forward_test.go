@@ -13,7 +13,8 @@ import (
 
 // A NotReady refusal does not resolve an earlier attempt with an unknown outcome.
 func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
-	notReady, wrongNumber := state.Reply{Outcome: state.Refused, Code: trust.NotReady}, state.Reply{Outcome: state.Refused, Code: trust.WrongNumber}
+	notReady := state.Reply{Outcome: state.Refused, Code: trust.NotReady}
+	wrongNumber := state.Reply{Outcome: state.Refused, Code: trust.WrongNumber}
 	unknown := fmt.Errorf("%w: a test", state.ErrUnknownOutcome)
 	for _, test := range []struct {
 		reply state.Reply

@@ -17,7 +17,8 @@ func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 		const interval = 5
 		c := startCluster(t, 3, nil)
 		c.begin()
-		o, province := office{t, c.follower().Registry}, c.world.Provinces[own]
+		o := office{t, c.follower().Registry}
+		province := c.world.Provinces[own]
 		o.want("publishing the interval", o.PublishList(t.Context(), province.NextList(func(l *list.List) {
 			for i := range l.Anchors {
 				if l.Anchors[i].Authority == consensustest.Police {

@@ -34,13 +34,15 @@ func TestBatchesAreMerged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.begin()
-		m, p := c.leader(), c.world.Provinces[own]
+		m := c.leader()
+		p := c.world.Provinces[own]
 		if err := m.PublishList(t.Context(), p.NextList(manyAuthorities).Raw); err != nil {
 			t.Fatal(err)
 		}
 		c.settle()
 		var mu sync.Mutex
-		receipts, sent := map[int]Receipt{}, map[int][]byte{}
+		receipts := map[int]Receipt{}
+		sent := map[int][]byte{}
 		entries := map[uint64]bool{}
 		nodes := c.nodes
 		var group sync.WaitGroup
@@ -65,7 +67,9 @@ func TestBatchesAreMerged(t *testing.T) {
 				case receipt.Authority != authorityOf(i) || receipt.Number != 1:
 					t.Errorf("AppendBatch(writer %d) = %+v, want its own receipt", i, receipt)
 				default:
-					receipts[i], sent[i], entries[receipt.Index] = receipt, signed, true
+					receipts[i] = receipt
+					sent[i] = signed
+					entries[receipt.Index] = true
 				}
 			})
 		}
@@ -146,9 +150,13 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 // A full queue returns ErrBusy immediately. A write that is canceled while queued has no effect.
 func TestQueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, func(cfg *Config) { cfg.HeartbeatTimeout, cfg.MaxQueued = 20*time.Second, 10 })
+		c := startCluster(t, 3, func(cfg *Config) {
+			cfg.HeartbeatTimeout = 20 * time.Second
+			cfg.MaxQueued = 10
+		})
 		c.begin()
-		m, p := c.leader(), c.world.Provinces[own]
+		m := c.leader()
+		p := c.world.Provinces[own]
 		if err := m.PublishList(t.Context(), p.NextList(manyAuthorities).Raw); err != nil {
 			t.Fatal(err)
 		}
@@ -162,7 +170,9 @@ func TestQueueIsBounded(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		var mu sync.Mutex
-		unknown, late, atOnce := 0, 0, 0
+		unknown := 0
+		late := 0
+		atOnce := 0
 		begin := time.Now()
 		var group sync.WaitGroup
 		for i := range 40 {
@@ -209,7 +219,8 @@ func manyAuthorities(l *list.List) {
 	police := l.Anchors[1]
 	for i := range writers {
 		a := police
-		a.ID, a.Authority = fmt.Sprintf("writer-%02d", i), authorityOf(i)
+		a.ID = fmt.Sprintf("writer-%02d", i)
+		a.Authority = authorityOf(i)
 		a.StatusKeys = []list.StatusKey{{Key: consensustest.Key(writerKey(i)).Public()}}
 		l.Anchors = append(l.Anchors, a)
 	}

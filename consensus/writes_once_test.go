@@ -145,12 +145,14 @@ func TestOnceMerged(t *testing.T) {
 					return
 				}
 				if before, ok := receipts[name]; ok {
-					before.Index, r.Index = 0, 0
+					before.Index = 0
+					r.Index = 0
 					if before != r {
 						t.Errorf("AppendOnce(%d) = %+v, want %+v, as the same request got", i, r, before)
 					}
 				}
-				receipts[name], batches[r.Position] = r, true
+				receipts[name] = r
+				batches[r.Position] = true
 			})
 		}
 		group.Wait()
@@ -260,7 +262,11 @@ func TestOnceAcrossLeaders(t *testing.T) {
 // Keys survive restarts, snapshots and a restore.
 func TestOnceSurvives(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, func(cfg *Config) { cfg.SnapshotThreshold, cfg.SnapshotInterval, cfg.TrailingLogs = 10, time.Second, 2 })
+		c := startCluster(t, 3, func(cfg *Config) {
+			cfg.SnapshotThreshold = 10
+			cfg.SnapshotInterval = time.Second
+			cfg.TrailingLogs = 2
+		})
 		c.begin()
 		away := c.follower()
 		c.settle()
@@ -363,7 +369,8 @@ func TestKeysAreForgotten(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		keys, queue := m.rows(t, 'k'), m.rows(t, 'o')
+		keys := m.rows(t, 'k')
+		queue := m.rows(t, 'o')
 		if keys != 3 || queue != 4 {
 			t.Errorf("%d keys in %d rows of the queue, want 3 in 4", keys, queue)
 		}

@@ -26,8 +26,11 @@ import (
 
 // The access tokens of the tests in this file. Ann and Bob are officers of the police.
 const (
-	noToken, operatorToken          = "", "operator"
-	annToken, bobToken, labourToken = "police/ann", "police/bob", "labour/ann"
+	noToken       = ""
+	operatorToken = "operator"
+	annToken      = "police/ann"
+	bobToken      = "police/bob"
+	labourToken   = "labour/ann"
 )
 
 var (
@@ -120,7 +123,8 @@ func TestEveryRequestHasARow(t *testing.T) {
 		if numbers[row.number] || unseen[row.body] {
 			t.Errorf("row %d, %s: the number or the type is taken", row.number, row.body)
 		}
-		numbers[row.number], unseen[row.body] = true, true
+		numbers[row.number] = true
+		unseen[row.body] = true
 	}
 	delete(unseen, reflect.TypeFor[commitIndex]()) // its handler is in this package
 	for _, part := range []any{&accept.Verifier{}, &members.Manager{}, &leader.Operator{}} {

@@ -58,7 +58,8 @@ var errOtherLog = errors.New("the held leaves belong to another log")
 // run fetches from the sources in order and returns the update with the last leaves. If no source has the missing leaves, it stages the
 // contiguous ones and returns a *fetchError.
 func (c *catchUp) run(ctx context.Context, sources []peer.ID) (registry.Update, error) {
-	c.plan, c.twice = newPlan(c.held.Size, c.log.Size, c.fetcher.slots), make(map[peer.ID]bool)
+	c.plan = newPlan(c.held.Size, c.log.Size, c.fetcher.slots)
+	c.twice = make(map[peer.ID]bool)
 	c.track = &tracker{progress: CatchUp{Have: c.held.Size, Of: c.log.Size, Began: time.Now()}}
 	c.fetcher.report.catchingUp(c.update.Province, c.track)
 	defer c.fetcher.report.catchingUp(c.update.Province, nil)
@@ -131,7 +132,8 @@ func (c *catchUp) proved(ctx context.Context, id peer.ID) {
 func (c *catchUp) gaveUp(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.last, c.failed = err, c.failed+1
+	c.last = err
+	c.failed = c.failed + 1
 }
 
 // work fetches from one source until the plan is done or the source is dropped.
@@ -229,7 +231,8 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 			return c.update, errOtherLog
 		case run.end() == c.log.Size && run.bytes <= lastBytes:
 			last := c.update
-			last.From, last.Leaves = run.from, run.leaves
+			last.From = run.from
+			last.Leaves = run.leaves
 			return last, nil
 		case run.bytes >= wire.LeavesBytes || run.end() == c.log.Size:
 			if err := c.stageRun(ctx, run.take(stageBytes)); err != nil {
@@ -263,13 +266,15 @@ func (c *catchUp) stage(ctx context.Context, exhausted <-chan struct{}) (registr
 
 // Staging one run is retried stageRetries times, after pauses that double. The cluster may briefly have no leader.
 const (
-	stageRetries              = 4
-	stageRetry, stageRetryMax = 250 * time.Millisecond, 2 * time.Second
+	stageRetries  = 4
+	stageRetry    = 250 * time.Millisecond
+	stageRetryMax = 2 * time.Second
 )
 
 func (c *catchUp) stageRun(ctx context.Context, run leafRun) error {
 	piece := c.update
-	piece.From, piece.Leaves = run.from, run.leaves
+	piece.From = run.from
+	piece.Leaves = run.leaves
 	pauses := delay.Backoff(stageRetry, stageRetryMax)
 	for attempt := 0; ; attempt++ {
 		err := c.fetcher.registry.StageLeaves(ctx, piece)

@@ -54,12 +54,15 @@ func (r *fakeRegistry) acceptAll(p *registry.Province, from *fakeRegistry) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	tree := from.trees[p.Code].Clone()
-	r.trees[p.Code], r.leaves[p.Code] = tree, from.leaves[p.Code]
+	r.trees[p.Code] = tree
+	r.leaves[p.Code] = from.leaves[p.Code]
 	r.nodes = from.nodes // shared, together with its lock
 	r.nodesMu = from.nodesMu
 	r.lists[p.List.Digest] = p.List.Raw()
 	r.change(p.Code, func(q *registry.Province) {
-		q.Head, q.List, q.Log = p.Head, p.List, registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
+		q.Head = p.Head
+		q.List = p.List
+		q.Log = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
 	})
 }
 
@@ -129,7 +132,8 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 			t.Errorf("root mismatches = %d, want one for each of two liars at most", got)
 		}
 		// The waste is at most three false subtrees, plus those requested from two sources.
-		fetched, log := a.late.counted("fetched_bytes_total", "kind=log"), sizeOf(a.truth.leaves[sh])
+		fetched := a.late.counted("fetched_bytes_total", "kind=log")
+		log := sizeOf(a.truth.leaves[sh])
 		if fetched > log+8*wire.LeavesBytes {
 			t.Errorf("fetched %d bytes of leaves for a log of %d, want at most 8 subtrees more", fetched, log)
 		}
@@ -165,7 +169,10 @@ func TestCatchUpAsksSeveralPeers(t *testing.T) {
 // An interrupted fetch resumes under a newer head and does not request staged leaves again.
 func TestCatchUpResumes(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		const first, second = 24_000, 30_000
+		const (
+			first  = 24_000
+			second = 30_000
+		)
 		all := manyLeaves(second, 500)
 		w := newWorld(t, sh, zj)
 		w.at[sh].reg.signHead(all[:first]...)
@@ -174,7 +181,8 @@ func TestCatchUpResumes(t *testing.T) {
 		w.at[sh].addHost()
 		w.at[zj].addHost()
 		w.linkAll()
-		truth, late := w.at[sh].reg, w.at[zj]
+		truth := w.at[sh].reg
+		late := w.at[zj]
 		w.at[sh].serveListsOf(truth)
 		asked := map[uint64]int{} // leaves handed out, by position
 		limit := uint64(12_000)

@@ -64,7 +64,8 @@ func (n *Node) ClockOffset() (offset time.Duration, ok bool) {
 // medianNearestZero returns the median. For an even count it returns the value nearest to zero between the two middle ones.
 func medianNearestZero(offsets []time.Duration) time.Duration {
 	slices.Sort(offsets)
-	low, high := offsets[(len(offsets)-1)/2], offsets[len(offsets)/2]
+	low := offsets[(len(offsets)-1)/2]
+	high := offsets[len(offsets)/2]
 	switch {
 	case low <= 0 && high >= 0 && low != high:
 		return 0

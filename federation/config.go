@@ -98,7 +98,8 @@ func (c Config) complete() (Config, error) {
 			wrong("allow[%d]: invalid address range", i)
 		}
 	}
-	c.Allow, c.Via = slices.Clone(c.Allow), maps.Clone(c.Via)
+	c.Allow = slices.Clone(c.Allow)
+	c.Via = maps.Clone(c.Via)
 	if err := errors.Join(problems...); err != nil {
 		return Config{}, fmt.Errorf("configuring the federation: %w", err)
 	}

@@ -102,7 +102,8 @@ func (n *Node) unconfirmed() map[trust.Province]uint64 {
 	}
 	n.pusher.mu.Lock()
 	defer n.pusher.mu.Unlock()
-	leaves, log := map[trust.Province]uint64{}, own.Head.Log
+	leaves := map[trust.Province]uint64{}
+	log := own.Head.Log
 	for _, code := range n.net.Admitted().Targets {
 		leaves[code] = log.Size - min(log.Size, n.pusher.target(code).confirmedSize(own.Head.Epoch))
 	}

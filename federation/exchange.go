@@ -60,7 +60,8 @@ func (x *exchanger) summary(view *registry.View) wire.Summary {
 func summarize(view *registry.View) wire.Summary {
 	s := wire.Summary{Reads: uint64(cmp.Or(view.Reads, national.NewestFormat)), Recovering: view.Recovering != nil}
 	if view.National != nil {
-		s.NationalSequence, s.NationalDigest = view.National.Sequence, view.National.Digest
+		s.NationalSequence = view.National.Sequence
+		s.NationalDigest = view.National.Digest
 	}
 	for _, fork := range view.Forks[max(0, len(view.Forks)-wire.MaxRivals):] {
 		s.Rivals = append(s.Rivals, fork.Rival)
@@ -95,7 +96,8 @@ func headsBeyond(view *registry.View, theirs *wire.Summary) [][]byte {
 			return
 		}
 		if compact := doc.Compact(); size+len(compact) <= wire.ExchangeBytes {
-			heads, size = append(heads, compact), size+len(compact)
+			heads = append(heads, compact)
+			size = size + len(compact)
 		}
 	}
 	for _, code := range view.Codes() {
@@ -139,7 +141,11 @@ func (x *exchanger) exchangeWith(ctx context.Context, id peer.ID) (*wire.Exchang
 			return err
 		}
 		offset := clockSample(sent, x.clock(), reply.Time)
-		x.net.Update(id, func(p *transport.PeerState) { p.Reads, p.Clock, p.ClockAt = reply.Summary.Reads, offset, time.Now() })
+		x.net.Update(id, func(p *transport.PeerState) {
+			p.Reads = reply.Summary.Reads
+			p.Clock = offset
+			p.ClockAt = time.Now()
+		})
 		if err := wire.Write(s, &wire.ExchangeRest{Heads: headsBeyond(x.registry.View(), &reply.Summary)}); err != nil {
 			return err
 		}
@@ -166,7 +172,9 @@ func (x *exchanger) serveExchange(ctx context.Context, from transport.Caller, s 
 	x.net.Update(from.ID, func(p *transport.PeerState) { p.Reads = theirs.Reads })
 	reply := &wire.ExchangeResponse{Current: theirs.Recovering && x.linearize(ctx)}
 	view := x.registry.View()
-	reply.Summary, reply.Heads, reply.Time = x.summary(view), headsBeyond(view, &theirs), uint64(max(0, x.clock().UnixMilli()))
+	reply.Summary = x.summary(view)
+	reply.Heads = headsBeyond(view, &theirs)
+	reply.Time = uint64(max(0, x.clock().UnixMilli()))
 	if err := wire.Write(s, reply); err != nil {
 		return err
 	}

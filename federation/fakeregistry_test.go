@@ -76,7 +76,9 @@ func newFakeRegistry(own trust.Province, pinned []byte) *fakeRegistry {
 
 // empty empties a new registry, and pins it to a list. The chain has gaps before that list.
 func (r *fakeRegistry) empty(pinned *national.Document) {
-	r.pin, r.chain, r.view = pinned.Digest, make([][]byte, pinned.Sequence-1), registry.New(registry.View{Own: r.own})
+	r.pin = pinned.Digest
+	r.chain = make([][]byte, pinned.Sequence-1)
+	r.view = registry.New(registry.View{Own: r.own})
 }
 
 // setView replaces the view; the caller holds mu, or nobody else has the registry yet.
@@ -89,7 +91,8 @@ func (r *fakeRegistry) setView(doc *national.Document, provinces map[trust.Provi
 			clone := *old
 			p = &clone
 		}
-		p.Entry, p.Local = entry, entry.Code == r.own
+		p.Entry = entry
+		p.Local = entry.Code == r.own
 		p.ListKeysRevoked = p.List != nil && p.List.Evaluated().CheckKeys(entry) != nil
 		next[entry.Code] = p
 		if r.trees[entry.Code] == nil {
@@ -206,7 +209,8 @@ func (r *fakeRegistry) AcceptNational(_ context.Context, chain [][]byte) error {
 				return err
 			}
 			if r.lists[doc.Digest] == nil {
-				r.lists[doc.Digest], r.forks = raw, append(r.forks, registry.Fork{Sequence: held.Sequence, Rival: doc.Digest})
+				r.lists[doc.Digest] = raw
+				r.forks = append(r.forks, registry.Fork{Sequence: held.Sequence, Rival: doc.Digest})
 			}
 			r.setView(have, r.view.Provinces, true)
 			return trust.Refuse(trust.Equivocation, "a fork")
@@ -283,8 +287,10 @@ func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) erro
 	r.lists[evaluated.Digest] = evaluated.Raw()
 	r.accepted = append(r.accepted, doc.Sequence)
 	r.change(u.Province, func(p *registry.Province) {
-		p.Head, p.List = doc, evaluated
-		p.Log, p.Staged = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}, registry.LogInfo{}
+		p.Head = doc
+		p.List = evaluated
+		p.Log = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
+		p.Staged = registry.LogInfo{}
 	})
 	return nil
 }
@@ -359,7 +365,8 @@ func (r *fakeRegistry) StageLeaves(ctx context.Context, u registry.Update) error
 		for _, l := range run[before:] {
 			tree.Append(l)
 		}
-		r.staged[u.Province], r.stagedTr[u.Province] = run, tree
+		r.staged[u.Province] = run
+		r.stagedTr[u.Province] = tree
 		r.stagedUp[u.Province] += len(run) - before
 	}
 	r.change(u.Province, func(p *registry.Province) {
@@ -429,9 +436,11 @@ func (r *fakeRegistry) setList(edit func(*list.List)) {
 	l := list.List{Version: 1, Province: r.own, Epoch: held.Entry.Epoch, Number: 1}
 	if held.List != nil {
 		l = held.List.Evaluated().List
-		l.Number, l.Previous = l.Number+1, held.List.Digest
+		l.Number = l.Number + 1
+		l.Previous = held.List.Digest
 	}
-	l.Issued, l.NextUpdate = now, now.Add(240*time.Hour)
+	l.Issued = now
+	l.NextUpdate = now.Add(240 * time.Hour)
 	edit(&l)
 	doc := must(list.Read(must(l.Sign(key(string(r.own) + " list")))))
 	r.lists[doc.Digest] = doc.Raw
@@ -451,7 +460,8 @@ func (r *fakeRegistry) signHead(leaves ...[]byte) {
 	r.leaves[r.own] = append(r.leaves[r.own], leaves...)
 	doc := must(head.Read(issueHead(r.nextHead(), r.own)))
 	r.change(r.own, func(p *registry.Province) {
-		p.Head, p.Log = doc, registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
+		p.Head = doc
+		p.Log = registry.LogInfo{Size: tree.Size(), Root: tree.Root()}
 	})
 }
 

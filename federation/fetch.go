@@ -146,7 +146,8 @@ func (f *fetcher) fetchList(ctx context.Context, c *candidate, entry *national.P
 			return raw, nil
 		}
 		f.report.blame(source, entry.Code, err)
-		failure.last, failure.tried = err, failure.tried+1
+		failure.last = err
+		failure.tried = failure.tried + 1
 		if ctx.Err() != nil {
 			break
 		}

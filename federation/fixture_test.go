@@ -114,7 +114,9 @@ func suspend(code trust.Province) func(*national.List) {
 		for i := range l.Provinces {
 			if p := &l.Provinces[i]; p.Code == code {
 				p.History = append(slices.Clone(p.History), national.Period{Status: p.Status, Since: p.Since})
-				p.Status, p.Since, p.Reason = national.Suspended, l.Issued, "test"
+				p.Status = national.Suspended
+				p.Since = l.Issued
+				p.Reason = "test"
 			}
 		}
 	}
@@ -129,7 +131,8 @@ func (w *world) linkAll() {
 
 // disconnect ends the connection between two provinces and the ability to make one.
 func (w *world) disconnect(a, b trust.Province) {
-	ida, idb := w.at[a].id, w.at[b].id
+	ida := w.at[a].id
+	idb := w.at[b].id
 	for _, l := range w.mn.LinksBetweenPeers(ida, idb) {
 		if err := w.mn.Unlink(l); err != nil {
 			w.t.Fatal(err)

@@ -39,7 +39,10 @@ func TestTwoLogsAreProved(t *testing.T) {
 // Finding the fork of two long logs needs only a few leaves.
 func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		const size, at = 3000, 1234
+		const (
+			size = 3000
+			at   = 1234
+		)
 		w := newWorld(t, sh, zj)
 		w.startAll()
 		later(time.Second)

@@ -50,7 +50,8 @@ func (f *fetcher) findFork(ctx context.Context, source peer.ID, last uint64) err
 			low = middle + 1
 			continue
 		}
-		first, high = lists[0], middle-1
+		first = lists[0]
+		high = middle - 1
 		if f.holdsNational(head.NationalRef{Sequence: high, Digest: d.Previous}) {
 			break
 		}

@@ -17,10 +17,12 @@ func forked(w *world) (honest, other [][]byte) {
 	}
 	thief := trusttest.NewKey()
 	l := w.Successor(w.Chain[1], nil).List
-	l.Keys, l.Threshold = []national.Key{must(national.NewKey(thief, national.RoleNational, ""))}, 1
+	l.Keys = []national.Key{must(national.NewKey(thief, national.RoleNational, ""))}
+	l.Threshold = 1
 	other = [][]byte{honest[0], must(l.Sign(thief, w.NationalKeys[0], w.NationalKeys[1]))}
 	for range 4 {
-		l.Sequence, l.Previous = l.Sequence+1, must(national.Read(other[len(other)-1])).Digest
+		l.Sequence = l.Sequence + 1
+		l.Previous = must(national.Read(other[len(other)-1])).Digest
 		other = append(other, must(l.Sign(thief)))
 	}
 	return honest, other

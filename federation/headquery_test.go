@@ -24,7 +24,10 @@ func TestQueryHeads(t *testing.T) {
 			handed = append(handed, u)
 			return errors.New("not yet") // else the first answer could be accepted before the second peer is asked
 		}
-		w.at[sh].reg.change(sh, func(p *registry.Province) { p.Head, p.Log = nil, registry.LogInfo{} })
+		w.at[sh].reg.change(sh, func(p *registry.Province) {
+			p.Head = nil
+			p.Log = registry.LogInfo{}
+		})
 		view := *w.at[sh].reg.view
 		view.Recovering = &registry.Recovering{Why: "a test"}
 		w.at[sh].reg.view = registry.New(view)

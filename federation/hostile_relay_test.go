@@ -49,7 +49,10 @@ func relayRows() []hostileRow {
 		})("heads_total", "outcome=retry"),
 		row("a log that nobody has: the stolen key pins a made-up root", func(x *hostile) {
 			answerWith(x.c, wire.LogProtocol, func(q *wire.LogRequest) wire.Message { return proved(x, q, leaf(2, 10)) })
-			x.pushHead(x.forged(func(h *head.Head) { h.Log.Size, h.Log.Root = 3, trust.Digest{6} }))
+			x.pushHead(x.forged(func(h *head.Head) {
+				h.Log.Size = 3
+				h.Log.Root = trust.Digest{6}
+			}))
 		})(refusedWith(trust.RootMismatch)),
 		row("a list that never ends", func(x *hostile) {
 			x.c.host.SetStreamHandler(wire.ListProtocol.ID, func(s network.Stream) {

@@ -140,7 +140,8 @@ func (x *hostile) next2() *head.Head {
 // forgedList sends a head that pins a trust list which sign made, together with it.
 func (x *hostile) forgedList(sign func(*list.List) []byte) {
 	l := x.c.reg.View().Provinces[gd].List.Evaluated().List
-	l.Number, l.Previous = l.Number+1, x.c.reg.View().Provinces[gd].List.Digest
+	l.Number = l.Number + 1
+	l.Previous = x.c.reg.View().Provinces[gd].List.Digest
 	raw := sign(&l)
 	x.push(wire.Push{
 		List: raw,
@@ -257,7 +258,9 @@ func nationalRows() []hostileRow {
 func (x *hostile) nationalList(edit func(*national.List), signers ...string) []byte {
 	l := x.w.National().List
 	l.Provinces = slices.Clone(l.Provinces)
-	l.Previous, l.Sequence, l.Issued = x.w.National().Digest, l.Sequence+1, trust.TimeOf(time.Now())
+	l.Previous = x.w.National().Digest
+	l.Sequence = l.Sequence + 1
+	l.Issued = trust.TimeOf(time.Now())
 	edit(&l)
 	e := dsse.New(national.PayloadType, must(l.Payload()))
 	for _, name := range signers {

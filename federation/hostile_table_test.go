@@ -137,7 +137,9 @@ func runHostileRow(t *testing.T, row hostileRow) {
 				t.Fatal(err)
 			}
 		}
-		w.at[sh].exchange, w.at[zj].exchange = time.Hour, time.Hour // only the attack and pushes happen
+		// only the attack and pushes happen
+		w.at[sh].exchange = time.Hour
+		w.at[zj].exchange = time.Hour
 		w.at[sh].start()
 		w.at[zj].start()
 		later(10 * time.Second)

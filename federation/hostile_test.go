@@ -169,7 +169,8 @@ func TestSuspendedProvinceIsDisconnected(t *testing.T) {
 func TestLyingSource(t *testing.T) {
 	other := func(r *fakeRegistry) []byte {
 		l := r.View().Provinces[sh].List.Evaluated().List
-		l.Number, l.Previous = l.Number+1, trust.Digest{1}
+		l.Number = l.Number + 1
+		l.Previous = trust.Digest{1}
 		return must(l.Sign(key(string(sh) + " list")))
 	}
 	lies := map[string]func(liar *cluster, truth *fakeRegistry){
@@ -283,7 +284,8 @@ func TestLyingSourceOfALargeLog(t *testing.T) {
 			leaves = append(leaves, leaf(uint64(i), 1000<<10))
 		}
 		w.at[sh].reg.signHead(leaves...)
-		liar, truth := w.at[gd], w.at[sh].reg
+		liar := w.at[gd]
+		truth := w.at[sh].reg
 		for _, code := range w.order {
 			w.at[code].addHost()
 		}
@@ -372,7 +374,8 @@ func TestHostileStreams(t *testing.T) {
 				w.at[sh].start()
 				w.at[zj].start()
 				later(time.Second)
-				before, start := fingerprint(w.at[sh].reg.View()), time.Now()
+				before := fingerprint(w.at[sh].reg.View())
+				start := time.Now()
 				ended := make(chan time.Duration, 1)
 				go func() {
 					got, err := hostile.try(w.at[sh], wire.NationalProtocol, test.send)

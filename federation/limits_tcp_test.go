@@ -27,7 +27,8 @@ func (c *cluster) startTCP(change func(*Config)) {
 	if err != nil {
 		c.w.t.Fatal(err)
 	}
-	c.node, c.host = node, node.net.Host()
+	c.node = node
+	c.host = node.net.Host()
 	c.run()
 }
 
@@ -52,7 +53,8 @@ func (w *world) listAddresses(at ...trust.Province) {
 func (w *world) reaches(at, of trust.Province) {
 	w.t.Helper()
 	eventually(w.t, "head of "+string(of)+" at "+string(at), func() bool {
-		want, got := w.at[of].reg.View().Provinces[of], w.at[at].reg.View().Provinces[of]
+		want := w.at[of].reg.View().Provinces[of]
+		got := w.at[at].reg.View().Provinces[of]
 		return got.Head != nil && got.Head.Digest == want.Head.Digest
 	})
 }

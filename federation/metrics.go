@@ -64,7 +64,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	for _, s := range c.node.Status() {
 		gauges := map[*prometheus.Desc]uint64{headLagDesc: s.Lag, logLagDesc: s.LogLag}
 		if s.CatchUp != nil {
-			gauges[catchUpHaveDesc], gauges[catchUpOfDesc] = s.CatchUp.Have, s.CatchUp.Of
+			gauges[catchUpHaveDesc] = s.CatchUp.Have
+			gauges[catchUpOfDesc] = s.CatchUp.Of
 		}
 		for desc, value := range gauges {
 			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value), string(s.Province))

@@ -90,7 +90,8 @@ func TestOwnNodeIsNoOtherProvince(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		sibling := w.unlisted("sibling")
-		sibling.code, sibling.reg = sh, w.at[sh].reg
+		sibling.code = sh
+		sibling.reg = w.at[sh].reg
 		w.at[sh].addHost()
 		w.at[zj].addHost() // and never answers
 		w.linkAll()
@@ -113,9 +114,12 @@ func TestOwnNodeIsNoOtherProvince(t *testing.T) {
 func TestUnlistedOwnNodesDoNotConfirm(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
-		a, b := w.unlisted("a"), w.unlisted("b")
-		a.code, a.reg = sh, w.at[sh].reg
-		b.code, b.reg = sh, w.at[sh].reg
+		a := w.unlisted("a")
+		b := w.unlisted("b")
+		a.code = sh
+		a.reg = w.at[sh].reg
+		b.code = sh
+		b.reg = w.at[sh].reg
 		w.at[zj].addHost() // and never answers
 		w.linkAll()
 		w.names(sh, zj, a.id, b.id)

@@ -38,7 +38,9 @@ func New(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, reg, log := newMetrics(cfg.Registerer), cfg.Registry, cfg.Logger
+	m := newMetrics(cfg.Registerer)
+	reg := cfg.Registry
+	log := cfg.Logger
 	net, err := transport.Open(transport.Config{
 		Identity:      cfg.Identity,
 		Listen:        cfg.Listen,
@@ -120,8 +122,10 @@ const sweepInterval = time.Second
 // continue until Close. Call Run once.
 func (n *Node) Run(ctx context.Context) error {
 	defer n.offerer.offer(nil)
-	exchange, sweep := time.NewTimer(jitter(n.cfg.Exchange)), time.Tick(sweepInterval)
-	work, leading := n.net.Context(), false
+	exchange := time.NewTimer(jitter(n.cfg.Exchange))
+	sweep := time.Tick(sweepInterval)
+	work := n.net.Context()
+	leading := false
 	for ctx.Err() == nil {
 		changed := n.cfg.Registry.Changed() // before View, so that no change is missed
 		view := n.cfg.Registry.View()

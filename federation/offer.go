@@ -20,7 +20,8 @@ const (
 	// offerHedge is how long an offer waits for a silent peer before it also tries the province's next peer.
 	offerHedge = time.Second
 	// The delay after a failed offer doubles from offerRetry to offerRetryMax.
-	offerRetry, offerRetryMax = 500 * time.Millisecond, 30 * time.Second
+	offerRetry    = 500 * time.Millisecond
+	offerRetryMax = 30 * time.Second
 	// offerRepeat is the delay after a successful offer. The province may lose its data, or restore an old backup.
 	offerRepeat = 5 * time.Minute
 )
@@ -52,7 +53,8 @@ func (o *offerer) offer(list *national.Document) {
 		return
 	}
 	ctx, stop := context.WithCancel(o.net.Context())
-	o.offered, o.stop = list.Digest, stop
+	o.offered = list.Digest
+	o.stop = stop
 	for i := range list.Provinces {
 		if to := &list.Provinces[i]; to.Code != o.own {
 			o.net.Go(func() { o.keepOffering(ctx, list, to) })
@@ -155,7 +157,8 @@ func (o *offerer) serve(ctx context.Context, from transport.Caller, s network.St
 	for {
 		held := wire.Offer{Digest: o.pin}
 		if list := o.registry.View().National; list != nil {
-			held.Sequence, held.Digest = list.Sequence, list.Digest
+			held.Sequence = list.Sequence
+			held.Digest = list.Digest
 		}
 		if err := wire.Write(s, &held); err != nil || held.Sequence >= offer.Sequence {
 			return err

@@ -44,7 +44,8 @@ func TestFirstListSpreads(t *testing.T) {
 				w.accept(sh, unchanged)
 				w.at[sh].reg.signHead(leaf(0, 10))
 				w.at[zj].reg.empty(w.Chain[pinned-1])
-				w.at[sh].exchange, w.at[zj].exchange = 24*time.Hour, 24*time.Hour
+				w.at[sh].exchange = 24 * time.Hour
+				w.at[zj].exchange = 24 * time.Hour
 				w.at[sh].start()
 				later(time.Hour)
 				w.at[zj].start()
@@ -61,8 +62,10 @@ func TestFirstListSpreads(t *testing.T) {
 func TestStrangerOffersOnlyThePinnedList(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
-		first, second := w.Chain[0].Raw, w.publishNational(unchanged)
-		to, mallory := w.at[zj], w.unlisted("mallory")
+		first := w.Chain[0].Raw
+		second := w.publishNational(unchanged)
+		to := w.at[zj]
+		mallory := w.unlisted("mallory")
 		to.reg.empty(w.Chain[0])
 		to.start()
 		w.linkAll()
@@ -123,7 +126,8 @@ func TestSuspendedProvinceIsTold(t *testing.T) {
 		w.accept(zj, func(l *national.List) {
 			p := &l.Provinces[2]
 			p.History = append(p.History, national.Period{Status: p.Status, Since: p.Since, Reason: p.Reason})
-			p.Status, p.Since = national.Admitted, l.Issued
+			p.Status = national.Admitted
+			p.Since = l.Issued
 		})
 		later(time.Second)
 		w.holdsNational(4, sh, gd)
@@ -137,7 +141,8 @@ func TestSuspendedProvinceIsTold(t *testing.T) {
 func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, gd)
-		thief, copies := w.at[gd], 0
+		thief := w.at[gd]
+		copies := 0
 		w.accept(sh, suspend(gd))
 		thief.addHost()
 		thief.host.SetStreamHandler(wire.OfferProtocol.ID, func(s network.Stream) {

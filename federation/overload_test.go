@@ -21,7 +21,8 @@ func TestProgress(t *testing.T) {
 		w := newWorld(t, sh, zj, gd, sc)
 		w.startAll()
 		later(time.Second)
-		home, leaves := w.at[sh], uint64(0)
+		home := w.at[sh]
+		leaves := uint64(0)
 		stall := func(code trust.Province) {
 			w.at[code].reg.setLeading(false)
 			for _, p := range []wire.Protocol{wire.HeadProtocol, wire.ExchangeProtocol} {
@@ -130,7 +131,8 @@ func TestSlowFetchTakesPart(t *testing.T) {
 		w := newWorld(t, sh, zj)
 		w.startAll()
 		later(time.Second)
-		home, slow := w.at[sh], w.at[zj].reg
+		home := w.at[sh]
+		slow := w.at[zj].reg
 		slow.mu.Lock()
 		slow.hold = func(ctx context.Context, _ registry.Update) error { return delay.Sleep(ctx, 3*confirmTimeout) }
 		slow.mu.Unlock()

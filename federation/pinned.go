@@ -33,7 +33,9 @@ func (f *fetcher) recoverPinned() {
 // them for the next attempt.
 func (f *fetcher) fetchPinned(ctx context.Context, own *registry.Province) error {
 	job := &catchUp{fetcher: f, update: registry.Update{Province: own.Code}, log: *own.MissingLog, held: beginning(own, own.Log.Size)}
-	last, err := job.update, errOtherLog // the registry would have taken enough staged leaves with the pinned root
+	// the registry would have taken enough staged leaves with the pinned root
+	last := job.update
+	err := errOtherLog
 	if job.held.Size < job.log.Size {
 		last, err = job.run(ctx, f.net.Sources(own.Code, ""))
 	}

@@ -205,13 +205,16 @@ func (r *leafRun) end() uint64 { return r.from + uint64(len(r.leaves)) }
 
 // take removes and returns a prefix of at most max bytes, but at least one leaf.
 func (r *leafRun) take(max int) leafRun {
-	n, bytes := 0, 0
+	n := 0
+	bytes := 0
 	for n < len(r.leaves) && (n == 0 || bytes+len(r.leaves[n]) <= max) {
 		bytes += len(r.leaves[n])
 		n++
 	}
 	first := leafRun{from: r.from, leaves: r.leaves[:n:n], bytes: bytes}
-	r.from, r.leaves, r.bytes = r.from+uint64(n), r.leaves[n:], r.bytes-bytes
+	r.from = r.from + uint64(n)
+	r.leaves = r.leaves[n:]
+	r.bytes = r.bytes - bytes
 	return first
 }
 

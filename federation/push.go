@@ -71,7 +71,8 @@ func (p *pusher) pushNew(view *registry.View) {
 	defer p.mu.Unlock()
 	for _, to := range p.net.Admitted().Targets {
 		if t := p.target(to); t.offered != own.Head.Digest {
-			t.offered, t.waiting = own.Head.Digest, own.Head
+			t.offered = own.Head.Digest
+			t.waiting = own.Head
 			if t.owing.IsZero() {
 				t.owing = time.Now()
 			}
@@ -85,20 +86,23 @@ func (p *pusher) forgetOffers() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, t := range p.targets {
-		t.offered, t.owing = trust.Digest{}, time.Time{}
+		t.offered = trust.Digest{}
+		t.owing = time.Time{}
 	}
 }
 
 // The push of one head is retried pushRetries times, after pauses that double. After the last attempt, the periodic exchange delivers
 // the head.
 const (
-	pushRetries             = 3
-	pushRetry, pushRetryMax = time.Second, 4 * time.Second
+	pushRetries  = 3
+	pushRetry    = time.Second
+	pushRetryMax = 4 * time.Second
 )
 
 // run pushes until no head waits for the target. It does not retry a head that a newer one has replaced.
 func (p *pusher) run(t *target) {
-	attempt, pauses := 0, delay.Backoff(pushRetry, pushRetryMax)
+	attempt := 0
+	pauses := delay.Backoff(pushRetry, pushRetryMax)
 	for doc := p.next(t); doc != nil; doc = p.next(t) {
 		retry := p.registry.Leading() && p.push(t, doc)
 		if retry && attempt < pushRetries && p.putBack(t, doc) {
@@ -116,7 +120,8 @@ func (p *pusher) next(t *target) *head.Document {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	doc := t.waiting
-	t.waiting, t.running = nil, doc != nil
+	t.waiting = nil
+	t.running = doc != nil
 	return doc
 }
 
@@ -158,7 +163,8 @@ func inTurn[R any](ctx context.Context, ids []peer.ID, hedge time.Duration, try 
 		if tried < len(ids) {
 			id := ids[tried]
 			group.Go(func() { ended <- try(ctx, id) })
-			tried, pending = tried+1, pending+1
+			tried = tried + 1
+			pending = pending + 1
 			tryNext = time.After(hedge)
 		}
 		select {
@@ -214,7 +220,8 @@ const maxPushedList = 64 << 10
 // estimate costs only a round trip.
 func (p *pusher) message(t *target, doc *head.Document) *wire.Push {
 	p.mu.Lock()
-	has, last := t.has, p.prepared
+	has := t.has
+	last := p.prepared
 	if last.doc != doc || last.has != has {
 		last = preparedPush{doc, has, sync.OnceValue(func() *wire.Push { return p.prepare(doc, has) })}
 		p.prepared = last
@@ -246,7 +253,8 @@ func (p *pusher) prepare(doc *head.Document, has estimate) *wire.Push {
 	left := wire.MaxAttached - len(m.List)
 	leaves, err := p.registry.Leaves(doc.Province, has.size, doc.Log.Size, left)
 	if err == nil && uint64(len(leaves)) == missing && sizeOf(leaves) <= left {
-		m.From, m.Leaves = has.size, leaves
+		m.From = has.size
+		m.Leaves = leaves
 	}
 	return m
 }

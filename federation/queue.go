@@ -55,7 +55,8 @@ func (q *queue) offer(c *candidate, start func() bool) *candidate {
 // advance finishes the current candidate and returns the next one to pull, or nil.
 func (q *queue) advance(r result) *candidate {
 	q.current.finish(r)
-	q.current, q.next = q.next, nil
+	q.current = q.next
+	q.next = nil
 	if q.current != nil && time.Now().Before(q.notBefore) {
 		q.current.finish(resultOf(errBackoff))
 		q.current = nil
@@ -67,7 +68,8 @@ func (q *queue) advance(r result) *candidate {
 // Any other result resets the backoff.
 func (q *queue) backOff(err error) {
 	if !errors.As(err, new(*fetchError)) && !errors.Is(err, errStaging) {
-		q.pauses, q.notBefore = nil, time.Time{}
+		q.pauses = nil
+		q.notBefore = time.Time{}
 		return
 	}
 	if q.pauses == nil {

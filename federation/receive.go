@@ -87,7 +87,8 @@ func (r *receiver) serveHead(ctx context.Context, from transport.Caller, m *wire
 	res := r.receivePush(ctx, from, *m)
 	reply := &wire.PushResponse{Outcome: res.outcome}
 	if refusal, refused := trust.AsRefusal(res.err); refused {
-		reply.Code, reply.Detail = string(refusal.Code), wire.Clip(refusal.Detail, wire.MaxDetail)
+		reply.Code = string(refusal.Code)
+		reply.Detail = wire.Clip(refusal.Detail, wire.MaxDetail)
 	} else if res.err != nil {
 		reply.Detail = wire.Clip(res.err.Error(), wire.MaxDetail)
 	}

@@ -83,7 +83,8 @@ func (r *reporter) received(c *candidate, res result) {
 func (r *reporter) pushed(to trust.Province, outcome, detail string) {
 	r.metrics.pushes.WithLabelValues(string(to), outcome).Inc()
 	r.provinces.with(to, func(p *provinceReport) {
-		p.status.LastPush, p.status.LastPushError = outcome, wire.Clip(detail, transport.MaxError)
+		p.status.LastPush = outcome
+		p.status.LastPushError = wire.Clip(detail, transport.MaxError)
 	})
 }
 
@@ -110,7 +111,8 @@ func (r *reporter) failed(code trust.Province, err error) {
 	}
 	r.provinces.with(code, func(p *provinceReport) {
 		s := &p.status
-		s.LastError, s.LastErrorAt = wire.Clip(err.Error(), transport.MaxError), trust.TimeOf(r.clock())
+		s.LastError = wire.Clip(err.Error(), transport.MaxError)
+		s.LastErrorAt = trust.TimeOf(r.clock())
 		if reason := refusalCode(err); reason != "" {
 			if s.Refused == nil {
 				s.Refused = make(map[trust.RefusalCode]uint64)

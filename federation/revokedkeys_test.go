@@ -24,7 +24,8 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 					}
 				}
 			}
-			old, next := string(sh)+" list", "next list key"
+			old := string(sh) + " list"
+			next := "next list key"
 			publish := func(raw []byte) {
 				for _, code := range []trust.Province{sh, zj, gd} {
 					if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{raw}); err != nil {

@@ -14,9 +14,13 @@ import (
 func TestPeerKeyIsReplaced(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, sh, zj)
-		old, fresh := w.unlisted("old"), w.unlisted("fresh")
+		old := w.unlisted("old")
+		fresh := w.unlisted("fresh")
 		for _, c := range []*cluster{old, fresh} {
-			c.code, c.reg, c.addr = sh, w.at[sh].reg, "/ip4/10.9.9.9/tcp/4001" // the same node, hence the same address
+			// the same node, hence the same address
+			c.code = sh
+			c.reg = w.at[sh].reg
+			c.addr = "/ip4/10.9.9.9/tcp/4001"
 		}
 		for _, code := range w.order {
 			w.at[code].addHost()

@@ -276,7 +276,8 @@ func TestEquivocationIsPassedOn(t *testing.T) {
 		liar.reg.mu.Lock()
 		h := liar.reg.nextHead()
 		liar.reg.mu.Unlock()
-		h.Sequence, h.NationalList.Digest = one.Head.Sequence, trust.Digest{1}
+		h.Sequence = one.Head.Sequence
+		h.NationalList.Digest = trust.Digest{1}
 		two := issueHead(h, sh)
 		for at, raw := range map[trust.Province][]byte{zj: one.Head.Raw, gd: two} {
 			update := registry.Update{Province: sh, Head: raw, List: one.List.Raw(), Leaves: [][]byte{leaf(0, 10)}}
@@ -346,7 +347,8 @@ func TestAwaitPublished(t *testing.T) {
 		w.holds(zj, sh)
 
 		w.publishNational(func(l *national.List) {
-			l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Root: statuslog.NewTree().Root()}
+			l.Provinces[0].Epoch = 2
+			l.Provinces[0].LogState = &national.LogState{Root: statuslog.NewTree().Root()}
 		})
 		if err := w.at[sh].reg.AcceptNational(t.Context(), w.Raws()[1:]); err != nil {
 			t.Fatal(err)

@@ -65,19 +65,25 @@ func (n *Node) Status() (all []ProvinceStatus) {
 func (n *Node) status(code trust.Province, held *registry.Province) (s ProvinceStatus) {
 	var seen *head.Document
 	n.report.provinces.with(code, func(p *provinceReport) {
-		s, seen = p.status, p.seen
+		s = p.status
+		seen = p.seen
 		s.Refused = maps.Clone(s.Refused)
 		if p.catchUp != nil {
 			s.CatchUp = p.catchUp.snapshot(time.Now())
 		}
 	})
 	held = cmp.Or(held, new(registry.Province))
-	s.Province, s.Local, s.Age = code, held.Local, -1
+	s.Province = code
+	s.Local = held.Local
+	s.Age = -1
 	if held.Head != nil {
-		s.Epoch, s.Sequence, s.Age = held.Head.Epoch, held.Head.Sequence, held.Head.Age(trust.TimeOf(n.cfg.Clock()))
+		s.Epoch = held.Head.Epoch
+		s.Sequence = held.Head.Sequence
+		s.Age = held.Head.Age(trust.TimeOf(n.cfg.Clock()))
 	}
 	if seen != nil && (held.Head == nil || older(held.Head, seen)) {
-		s.Lag, s.LogLag = seen.Sequence, seen.Log.Size-min(seen.Log.Size, held.Log.Size)
+		s.Lag = seen.Sequence
+		s.LogLag = seen.Log.Size - min(seen.Log.Size, held.Log.Size)
 		if seen.Epoch == s.Epoch {
 			s.Lag -= s.Sequence
 		}

@@ -36,7 +36,8 @@ func subjectKey(b byte) *statuslog.SubjectKey {
 // A subject key is fetched from any province that holds it. Unlisted keys are not served.
 func TestSubjectKeyIsFetched(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		one, secret := subjectKey(1), subjectKey(2)
+		one := subjectKey(1)
+		secret := subjectKey(2)
 		w := newWorld(t, sh, zj, gd)
 		w.at[sh].keys = heldKeys{one, secret}
 		w.at[gd].keys = heldKeys{one}
@@ -65,7 +66,8 @@ func TestSubjectKeyIsFetched(t *testing.T) {
 // A key with the wrong SM3 is rejected and does not appear in the error. The next peer is asked.
 func TestWrongSubjectKey(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		one, false1 := subjectKey(1), subjectKey(9)
+		one := subjectKey(1)
+		false1 := subjectKey(9)
 		w := newWorld(t, sh, zj, gd)
 		w.at[sh].reg.setList(func(l *list.List) { l.SubjectKeyDigest = one.Digest() })
 		w.startAll()

@@ -47,7 +47,8 @@ func TestOverTCP(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.node, c.host = node, node.net.Host()
+		c.node = node
+		c.host = node.net.Host()
 		c.run()
 	}
 	// The list names where the nodes really listen.

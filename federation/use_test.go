@@ -44,9 +44,11 @@ func (f *fakeRecords) count() int {
 // Records go only to their home province and can be sent again after a failure.
 func TestUsesAreSent(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		home, other := new(fakeRecords), new(fakeRecords)
+		home := new(fakeRecords)
+		other := new(fakeRecords)
 		w := newWorld(t, sh, zj, gd)
-		w.at[sh].records, w.at[gd].records = home, other
+		w.at[sh].records = home
+		w.at[gd].records = other
 		w.startAll()
 		later(2 * time.Second)
 
@@ -60,7 +62,10 @@ func TestUsesAreSent(t *testing.T) {
 		if home.count() != 1 || other.count() != 0 {
 			t.Errorf("%d records at home and %d elsewhere, want 1 and 0", home.count(), other.count())
 		}
-		ofZhejiang := changedUse(func(u *wire.Use) { u.Verifier, u.Home = sh, zj })
+		ofZhejiang := changedUse(func(u *wire.Use) {
+			u.Verifier = sh
+			u.Home = zj
+		})
 		if kept, err := w.at[sh].node.SendUses(t.Context(), zj, []wire.Use{ofZhejiang}); kept != 0 || err != nil {
 			t.Errorf("SendUses to a province that keeps none = %d, %v, want 0 and no error", kept, err)
 		}

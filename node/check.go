@@ -92,11 +92,13 @@ func readable(cfg *config.Config) error {
 	secret = append(secret, cfg.Keys.Encryption...)
 	var open []string
 	if t := cfg.Cluster.TLS; t != nil {
-		secret, open = append(secret, t.Key), []string{t.Certificate, t.CA}
+		secret = append(secret, t.Key)
+		open = []string{t.Certificate, t.CA}
 	}
 	for _, t := range []*config.TLCP{cfg.Cluster.TLCP, cfg.Federation.TLCP} {
 		if t != nil {
-			secret, open = append(secret, t.SignKey, t.EncryptKey), append(open, t.Certificate)
+			secret = append(secret, t.SignKey, t.EncryptKey)
+			open = append(open, t.Certificate)
 		}
 	}
 	for _, s := range cfg.HTTPOverTLCP() {

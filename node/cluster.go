@@ -27,8 +27,13 @@ func (n *Node) registryFeature(tokens access.Authenticator, mirrors func(*regist
 	s := n.server
 	f := feature.Step("opening the registry", func() error {
 		c := registryConfig(s.Config, s.Keys, &n.peers.federationRef, s.Log)
-		c.CompactionDelay, c.Network, c.Clock = compactionDelay, s.Network, s.Clock
-		c.Permit, c.OfficerOf, c.Calls, c.Mirrors = permit(tokens), officerOf(tokens), n.calls, mirrors
+		c.CompactionDelay = compactionDelay
+		c.Network = s.Network
+		c.Clock = s.Clock
+		c.Permit = permit(tokens)
+		c.OfficerOf = officerOf(tokens)
+		c.Calls = n.calls
+		c.Mirrors = mirrors
 		n.certificate.protect(&c)
 		opened, err := consensus.Open(c)
 		if err != nil {

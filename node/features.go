@@ -38,7 +38,8 @@ import (
 // one from Open on, and a later one in its routes, its calls and Run.
 func (n *Node) features() []feature.Feature {
 	var (
-		s, peers    = n.server, &n.peers
+		s           = n.server
+		peers       = &n.peers
 		signIn      = new(server.SignIn)
 		subjectKeys = new(verify.SubjectKeys)
 		listChanges = new(changes.Watcher)
@@ -121,7 +122,10 @@ func (n *Node) features() []feature.Feature {
 		mirrorfiles.Feature(),
 
 		s.HTTPFeature(func(common *route.Config, c *httpapi.Config) {
-			common.Reader, common.Consistency, common.HeadKeys, common.SubjectKeys = s.Registry, s.Registry, s.Keys.Head, subjectKeys
+			common.Reader = s.Registry
+			common.Consistency = s.Registry
+			common.HeadKeys = s.Keys.Head
+			common.SubjectKeys = subjectKeys
 			common.Fresh = operated.Ready
 			signIn.Complete(c)
 		}),

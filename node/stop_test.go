@@ -27,12 +27,14 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		stopping, other := f.Nodes()[0], f.Nodes()[1]
+		stopping := f.Nodes()[0]
+		other := f.Nodes()[1]
 		check(stopping.Stop())
 		cfg := trusttest.Must(config.Load(stopping.ConfigFile))
 		cfg.Keys.Passphrase = stopping.Config.Keys.Passphrase
 		n := trusttest.Must(node.OpenIn(node.Environment{Network: stopping.Host, KeyRounds: stopping.KeyRounds}, cfg, stopping.Logger))
-		closing, thawed := make(chan struct{}), make(chan struct{})
+		closing := make(chan struct{})
+		thawed := make(chan struct{})
 		defer close(thawed)
 		check(n.AddFeature(feature.Feature{
 			Run: func(context.Context) error {

@@ -64,11 +64,13 @@ func (t *Time) UnmarshalText(text []byte) error {
 // ParseTime reads the one accepted text form, such as 2026-11-22T08:00:00Z, of a moment from year 1 on.
 func ParseTime(s string) (Time, error) {
 	var numbers [6]int // year to second
-	ok, at := len(s) == len(timeForm), 0
+	ok := len(s) == len(timeForm)
+	at := 0
 	for i := 0; ok && i < len(timeForm); i++ {
 		switch c := s[i]; {
 		case timeForm[i] != '0':
-			ok, at = c == timeForm[i], at+1
+			ok = c == timeForm[i]
+			at = at + 1
 		case c < '0' || c > '9':
 			ok = false
 		default:

@@ -202,7 +202,8 @@ func (s *session) decrypt(index uint32, data []byte) ([]byte, error) {
 	copy(in.c1[0][32:], data[1:])
 	copy(in.c1[1][32:], data[33:])
 	copy(in.c2[:], data[sm2sig.CiphertextOverhead:])
-	out, length := make([]byte, len(in.c2)), uint32(len(in.c2))
+	out := make([]byte, len(in.c2))
+	length := uint32(len(in.c2))
 	err := s.lib.decrypt(s.handle, index, sm2Encryption, &in, out, &length).of("SDF_InternalDecrypt_ECC")
 	return out[:min(length, uint32(len(out)))], err
 }

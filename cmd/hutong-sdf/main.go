@@ -31,7 +31,8 @@ func main() {
 	}
 	signal.Ignore(os.Interrupt, syscall.SIGTERM)     // the key server closes the pipe, so the session ends in order
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // a core dump would contain the PIN; these arguments cannot fail
-	requests, responses := os.NewFile(3, "requests"), os.NewFile(4, "responses")
+	requests := os.NewFile(3, "requests")
+	responses := os.NewFile(4, "responses")
 	first, err := frame.Read(requests)
 	if err != nil || first.Code != sdf.OpOpen {
 		os.Exit(3)

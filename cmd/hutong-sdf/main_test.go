@@ -35,7 +35,8 @@ func TestMain(m *testing.M) {
 }
 
 var (
-	pin, secret = []byte("11111111"), []byte("sixteen  bytes !")
+	pin         = []byte("11111111")
+	secret      = []byte("sixteen  bytes !")
 	unavailable = sm2sig.ErrUnavailable
 )
 
@@ -53,7 +54,8 @@ type rig struct {
 func start(t *testing.T, short bool) rig {
 	tier.Need(t, "gcc")
 	tier.Need(t, "/usr/include/openssl/evp.h")
-	device, dir := t.TempDir(), t.TempDir()
+	device := t.TempDir()
+	dir := t.TempDir()
 	t.Setenv("SDF_DOUBLE", device)
 	s := &sdf.Settings{Program: must(os.Executable()), Library: filepath.Join(device, "libdouble.so"), MasterIndex: 1, Sessions: 3, TimeoutSeconds: 5, ShortDecrypt: short}
 	gcc := exec.Command("gcc", "-shared", "-fPIC", "-o", s.Library, "testdata/double.c", "-lcrypto")
@@ -131,7 +133,8 @@ func TestFaultsOfTheDevice(t *testing.T) {
 	r := start(t, false)
 	head, file := r.Key(keyclient.RoleHead)
 	encryption, _ := r.Key(keyclient.RoleEncryption)
-	ciphertext, wrapped := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2)), must(r.Client.Wrap(keyclient.RoleSecret, "", secret))
+	ciphertext := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2))
+	wrapped := must(r.Client.Wrap(keyclient.RoleSecret, "", secret))
 	var number uint64
 	for fault, reason := range map[string]string{"pull": "SDF_", "crash": "EOF", "garble": "not match", "other": "not match", "hang": "timeout"} {
 		number++
@@ -169,7 +172,8 @@ func TestFaultsOfTheDevice(t *testing.T) {
 func TestHeadsAreSignedSideBySide(t *testing.T) {
 	r := start(t, false)
 	head, _ := r.Key(keyclient.RoleHead)
-	gate, fifo := must(os.Open(r.device)), filepath.Join(r.device, "meet")
+	gate := must(os.Open(r.device))
+	fifo := filepath.Join(r.device, "meet")
 	r.want("closing the gate", errors.Join(syscall.Flock(int(gate.Fd()), syscall.LOCK_EX), syscall.Mkfifo(fifo, 0o600)), nil)
 	arrivals := must(os.OpenFile(fifo, os.O_RDWR, 0))
 	defer arrivals.Close()

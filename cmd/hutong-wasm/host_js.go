@@ -74,7 +74,8 @@ func answerOf(value any, err error) answer {
 	if errors.Is(err, errStorage) {
 		a.Code = "storage"
 	} else if bad, ok := errors.AsType[*pack.PartError](err); ok {
-		a.Code, a.Part = "damaged", bad.Digest
+		a.Code = "damaged"
+		a.Part = bad.Digest
 	} else if refusal, ok := trust.AsRefusal(err); ok {
 		a.Code = string(refusal.Code)
 	}

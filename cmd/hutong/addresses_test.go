@@ -26,7 +26,9 @@ func expire(ts *testscript.TestScript, _ bool, args []string) {
 
 // renumber DIR FROM TO NODE… writes into all bundles that the cluster traffic of some nodes has moved from one base port to another.
 func renumber(ts *testscript.TestScript, _ bool, args []string) {
-	from, to, protector := number(ts, args[1]), number(ts, args[2]), keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE"))
+	from := number(ts, args[1])
+	to := number(ts, args[2])
+	protector := keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE"))
 	p, err := province.Load(ts.MkAbs(args[0]))
 	ts.Check(err)
 	for i, n := range p.Nodes {

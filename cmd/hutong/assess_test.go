@@ -28,7 +28,8 @@ func TestAssessmentRecipe(t *testing.T) {
 	if err := exec.Command(tier.Need(t, "tcpdump"), "-i", "lo", "-d", "tcp").Run(); err != nil {
 		tier.Lacks(t, "the right to capture: "+err.Error())
 	}
-	script, base := string(trusttest.Must(os.ReadFile("testdata/assess.txtar"))), freeBase(t.Fatalf, 3)
+	script := string(trusttest.Must(os.ReadFile("testdata/assess.txtar")))
+	base := freeBase(t.Fatalf, 3)
 	for i, block := range pageBlock.FindAllStringSubmatch(string(trusttest.Must(os.ReadFile(assessmentPage))), -1) {
 		commands := regexp.MustCompile(`(?m)^(hutong|sed) `).ReplaceAllString(block[2], "exec $0")
 		if block[1] == "text" {

@@ -22,7 +22,8 @@ func TestBatchAborted(t *testing.T) {
 	c := verify.Command()
 	c.Flags().String("output", "", "")
 	c.Flags().String("lang", "en", "")
-	c.SilenceErrors, c.SilenceUsage = true, true
+	c.SilenceErrors = true
+	c.SilenceUsage = true
 	c.SetArgs([]string{"--batch", "-", "--node", node.URL})
 	c.SetIn(strings.NewReader("a\nb\nc\n"))
 	c.SetOut(&out)

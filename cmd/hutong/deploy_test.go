@@ -30,7 +30,8 @@ func readUnit(t *testing.T, path string) map[string][]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	settings, section := map[string][]string{}, ""
+	settings := map[string][]string{}
+	section := ""
 	for i, line := range strings.Split(string(data), "\n") {
 		key, value, found := strings.Cut(line, "=")
 		switch {
@@ -174,7 +175,8 @@ func TestCompose(t *testing.T) {
 		t.Fatal(err)
 	}
 	const between = "between"
-	nodes, addresses := map[string]int{}, map[string]string{}
+	nodes := map[string]int{}
+	addresses := map[string]string{}
 	for name, s := range c.Services {
 		if s.User != "${HUTONG_USER}" || s.Image != "${HUTONG_IMAGE}" || !s.ReadOnly || s.Privileged ||
 			!slices.Equal(s.CapDrop, []string{"ALL"}) || !slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {

@@ -22,11 +22,13 @@ var addresses = strings.NewReplacer(
 // After "confirmed", a terminal answers its question with yes. After "+" come flags that only a test needs, such as a free port.
 func TestExamples(t *testing.T) {
 	t.Parallel()
-	dir, examples := t.TempDir(), examplesByName()
+	dir := t.TempDir()
+	examples := examplesByName()
 	for file, story := range readStories(t) {
 		script := exampleLine.ReplaceAllStringFunc(story, func(text string) string {
 			m := exampleLine.FindStringSubmatch(text)
-			prefix, line := m[1], addresses.Replace(examples[m[2]])+m[3]
+			prefix := m[1]
+			line := addresses.Replace(examples[m[2]]) + m[3]
 			switch prefix {
 			case "":
 				prefix = "exec "

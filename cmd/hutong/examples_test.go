@@ -100,7 +100,8 @@ func readStories(t *testing.T) map[string]string {
 }
 
 func TestEveryExampleIsInAStory(t *testing.T) {
-	examples, told := examplesByName(), map[string]bool{}
+	examples := examplesByName()
+	told := map[string]bool{}
 	for file, story := range readStories(t) {
 		for _, m := range exampleLine.FindAllStringSubmatch(story, -1) {
 			told[m[2]] = true

@@ -21,7 +21,8 @@ import (
 // or next=DURATION (from now; default 0s and 24h), REASON=CERTIFICATE.pem with a standard reason, or a defect: delta, indirect, cut
 // (truncated), bad (signature) or huge (announces ten million entries).
 func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
-	out, dir := ts.MkAbs(args[0]), ts.MkAbs(args[1])
+	out := ts.MkAbs(args[0])
+	dir := ts.MkAbs(args[1])
 	text, err := os.ReadFile(dir + "/ca.pem")
 	ts.Check(err)
 	ca, err := certs.ParsePEM(text)

@@ -52,7 +52,8 @@ func TestJourneys(t *testing.T) {
 	})
 	t.Run("gm", func(t *testing.T) {
 		t.Parallel()
-		j, keyServer := newJourney(t, 4), keyservertest.Start(t)
+		j := newJourney(t, 4)
+		keyServer := keyservertest.Start(t)
 		j.flags["hutong province init"] = "--tlcp --signed-configuration"
 		j.flags["hutong use laptop.profile"] = "--login laptop.pem"
 		workstation := j.person("workstation")

@@ -39,7 +39,8 @@ func TestScriptsWithAKeyServer(t *testing.T) {
 
 func TestKeyServerProcess(t *testing.T) {
 	mustRun(t, append(strings.Fields(readUnit(t, "../../deploy/hutong-keys.service")["Service.ExecStart"][0])[1:], "--help"))
-	dir, passphrase := t.TempDir(), []byte(keyservertest.Passphrase)
+	dir := t.TempDir()
+	passphrase := []byte(keyservertest.Passphrase)
 	if err := keyserver.Create(dir, passphrase); err != nil {
 		t.Fatal(err)
 	}

@@ -110,14 +110,16 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 		},
 		// code N PROGRAM ARG…: runs it and wants exit code N.
 		"code": func(ts *testscript.TestScript, _ bool, args []string) {
-			want, got := number(ts, args[0]), exitOf(ts.Exec(args[1], args[2:]...))
+			want := number(ts, args[0])
+			got := exitOf(ts.Exec(args[1], args[2:]...))
 			if got != want {
 				ts.Fatalf("%v: exit code %d, want %d\n%s%s", args[1:], got, want, ts.ReadFile("stdout"), ts.ReadFile("stderr"))
 			}
 		},
 		// eventually N PROGRAM ARG…: retries until the exit code is N.
 		"eventually": func(ts *testscript.TestScript, _ bool, args []string) {
-			want, got := number(ts, args[0]), -1
+			want := number(ts, args[0])
+			got := -1
 			met := within(3*time.Minute, func() bool {
 				got = exitOf(ts.Exec(args[1], args[2:]...))
 				return got == want

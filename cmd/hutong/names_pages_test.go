@@ -72,7 +72,8 @@ var (
 )
 
 func readNames(t *testing.T) (known names, pages map[string]string) {
-	known, pages = names{words: map[string]bool{}}, map[string]string{}
+	known = names{words: map[string]bool{}}
+	pages = map[string]string{}
 	for _, c := range allCommands(rootCommand()) {
 		c.InitDefaultHelpFlag()
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) { known.words["--"+f.Name] = true })

@@ -21,7 +21,9 @@ func TestFewCommands(t *testing.T) {
 
 // Every command line that a user can read names a command and flags that exist. Records of the past are exempt, and so are tests.
 func TestTextsNameWhatExists(t *testing.T) {
-	root, repository, mentions := rootCommand(), os.DirFS("../.."), 0
+	root := rootCommand()
+	repository := os.DirFS("../..")
+	mentions := 0
 	err := fs.WalkDir(repository, ".", func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -68,7 +70,8 @@ func eachWrongName(root *cobra.Command, text string, report func(line int, fault
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		for _, at := range mention.FindAllStringIndex(line, -1) {
-			before, rest := line[:at[0]], line[at[0]+len("hutong"):]
+			before := line[:at[0]]
+			rest := line[at[0]+len("hutong"):]
 			isLine := commandStart.MatchString(before)
 			if (!isLine && !strings.HasSuffix(before, " ")) || strings.HasSuffix(before, `[]byte("`) { // a label in a key derivation
 				continue

@@ -103,7 +103,8 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
 	}
 	commands := scriptCommands()
 	var again []string // the last command, if it only reads from a node
-	eventually, code := commands["eventually"], commands["code"]
+	eventually := commands["eventually"]
+	code := commands["code"]
 	commands["eventually"] = func(ts *testscript.TestScript, neg bool, args []string) {
 		again = args
 		eventually(ts, neg, args)
@@ -155,7 +156,8 @@ func scriptOf(page string) (script string, shown []string, err error) {
 	var b, files strings.Builder
 	var jobs []bool // of the background: whether each still runs
 	for _, block := range pageBlock.FindAllStringSubmatch(page, -1) {
-		language, text := block[1], block[2]
+		language := block[1]
+		text := block[2]
 		switch language {
 		case "text":
 			fmt.Fprintf(&b, "shows %d\n", len(shown))
@@ -187,7 +189,8 @@ const private = "umask 077"
 func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 	code := "0"
 	if m := exitNote.FindStringSubmatch(line); m != nil {
-		line, code = m[1], m[2]
+		line = m[1]
+		code = m[2]
 	}
 	if m := assignment.FindStringSubmatch(line); m != nil {
 		fmt.Fprintf(b, "env '%s=%s'\n", m[1], strings.Trim(m[2], "'"))

@@ -68,9 +68,11 @@ func TestPDFPage(t *testing.T) {
 // pdfSamples returns the files that the page's reader has, by path. The central offices' certificates have the habits of the real ones.
 func pdfSamples(t *testing.T) map[string][]byte {
 	now := trust.TimeOf(time.Now())
-	from, until := now-100*trusttest.Day, now+300*trusttest.Day
+	from := now - 100*trusttest.Day
+	until := now + 300*trusttest.Day
 	issue := func(by ofdtest.Holder, template certs.Template) ofdtest.Holder {
-		template.NotBefore, template.NotAfter = from, until
+		template.NotBefore = from
+		template.NotAfter = until
 		return by.Issue(t, template)
 	}
 	signed := func(line string, s pdftest.Signing) []byte {
@@ -81,7 +83,8 @@ func pdfSamples(t *testing.T) map[string][]byte {
 		seal := ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}, Created: from, From: from, Until: until}
 		return pdftest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t)}, Z: true, Place: pdfbuild.Signature{Annotation: true}}
 	}
-	root, ownCA := ofdtest.Root(t, "Test ROOTCA"), ofdtest.Root(t, "The office's CA")
+	root := ofdtest.Root(t, "Test ROOTCA")
+	ownCA := ofdtest.Root(t, "The office's CA")
 	ca := issue(root, certs.Template{CommonName: "Test Licensed CA", CA: true})
 	bureau := issue(ca, certs.Template{CommonName: "示例第1局", OrganizationCode: bureauCode})
 	maker := issue(ownCA, certs.Template{CommonName: "示例制章系统"})

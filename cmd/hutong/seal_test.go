@@ -52,7 +52,8 @@ func sealSpecimen(ts *testscript.TestScript, _ bool, args []string) {
 func sealingOf(ts *testscript.TestScript, args []string, picture ofdbuild.Picture) (_ ofdtest.Signing, metadata []string) {
 	protector := protectorOf(ts)
 	defer protector.Close()
-	signer, maker := holderOf(ts, protector, args[1], args[2]), holderOf(ts, protector, args[1], args[3])
+	signer := holderOf(ts, protector, args[1], args[2])
+	maker := holderOf(ts, protector, args[1], args[3])
 	now := trust.TimeOf(time.Now())
 	seal := ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}, Created: now, From: now, Until: now.Add(time.Hour), Picture: picture}
 	value := ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(fatal{ts}), Time: now}
@@ -78,7 +79,8 @@ func holderOf(ts *testscript.TestScript, protector keyfile.Protector, province, 
 
 // bareOFD is the script command bare-ofd OUT PROVINCE SIGNER [NAME VALUE]…. It writes an OFD without an identifier that SIGNER signs.
 func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
-	protector, t := protectorOf(ts), fatal{ts}
+	protector := protectorOf(ts)
+	t := fatal{ts}
 	defer protector.Close()
 	value := ofdtest.Value{Form: ofdtest.Message, Signer: holderOf(ts, protector, args[1], args[2]), Time: trust.TimeOf(time.Now())}
 	document := ofdtest.Document(append([]string{"producer", args[0]}, args[3:]...)...)
@@ -89,7 +91,8 @@ func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
 // to the digest of its range and WHOLE to that of the file. TWICE gets the file with a second signature, and COPY the same range under
 // the signature of OTHER.
 func sealedPDF(ts *testscript.TestScript, _ bool, args []string) {
-	protector, t := protectorOf(ts), fatal{ts}
+	protector := protectorOf(ts)
+	t := fatal{ts}
 	defer protector.Close()
 	by := func(id string) pdftest.Signing {
 		value := ofdtest.Value{Signer: holderOf(ts, protector, args[1], id), Time: trust.TimeOf(time.Now())}

@@ -123,7 +123,8 @@ func (s *stage) offer(p *person) {
 }
 
 func (s *stage) carry(p *person, name string) {
-	from, to := s.newest[name], filepath.Join(p.dir, name)
+	from := s.newest[name]
+	to := filepath.Join(p.dir, name)
 	if from != "" && from != to {
 		content := trusttest.Must(os.ReadFile(from))
 		s.must(os.MkdirAll(filepath.Dir(to), 0o700))
@@ -136,11 +137,13 @@ func (s *stage) carry(p *person, name string) {
 func (s *stage) play(who, text string) {
 	blocks := pageBlock.FindAllStringSubmatch(s.addresses.Replace(text), -1)
 	for i, block := range blocks {
-		language, content := block[1], block[2]
+		language := block[1]
+		content := block[2]
 		switch language {
 		case "text", "bash":
 		case "sh":
-			lines, shown := strings.Split(strings.TrimSpace(content), "\n"), ""
+			lines := strings.Split(strings.TrimSpace(content), "\n")
+			shown := ""
 			for n, line := range lines {
 				if n == len(lines)-1 && i+1 < len(blocks) && blocks[i+1][1] == "text" {
 					shown = blocks[i+1][2]
@@ -163,7 +166,8 @@ var lineComment = regexp.MustCompile(`^(.*?)(?: # (.*?)(?:; exit code (\d))?)?$`
 func (s *stage) line(who, line, shown string) {
 	s.Helper()
 	m := lineComment.FindStringSubmatch(line)
-	command, names := m[1], strings.Split(cmp.Or(m[2], who), ", ")
+	command := m[1]
+	names := strings.Split(cmp.Or(m[2], who), ", ")
 	code, _ := strconv.Atoi(m[3])
 	if m[2] == "each machine" {
 		names = s.cluster()
@@ -231,7 +235,8 @@ func (s *stage) command(p *person, command string) *exec.Cmd {
 		s.carry(p, arg)
 	}
 	c := exec.Command(args[0], args[1:]...)
-	c.Dir, c.Env = p.dir, slices.Clone(p.env)
+	c.Dir = p.dir
+	c.Env = slices.Clone(p.env)
 	return c
 }
 
@@ -243,8 +248,11 @@ func (s *stage) run(p *person, command string) (string, int) {
 	n := trusttest.Must(unix.IoctlGetInt(int(keyboard.Fd()), unix.TIOCGPTN))
 	terminal := trusttest.Must(os.OpenFile(fmt.Sprint("/dev/pts/", n), os.O_RDWR|unix.O_NOCTTY, 0))
 	defer terminal.Close()
-	c, out := s.command(p, command), &screen{keyboard: keyboard, passphrase: p.passphrase}
-	c.Stdin, c.Stdout, c.Stderr = terminal, out, out
+	c := s.command(p, command)
+	out := &screen{keyboard: keyboard, passphrase: p.passphrase}
+	c.Stdin = terminal
+	c.Stdout = out
+	c.Stderr = out
 	code := exitOf(c.Run())
 	return out.String(), code
 }
@@ -291,7 +299,8 @@ func (s *stage) installBundle(p *person, command string) {
 	}
 	p.passphrase = s.bundles
 	m := installed.FindStringSubmatch(s.expect(p, command+" --dir .", 0, "start or restart it with …\n"))
-	p.data, p.env = m[1], append(p.env, keyfile.PassphraseVariable+"="+p.passphrase)
+	p.data = m[1]
+	p.env = append(p.env, keyfile.PassphraseVariable+"="+p.passphrase)
 	if m[2] != "" {
 		p.env = append(p.env, m[2])
 	}
@@ -308,8 +317,11 @@ type job struct {
 }
 
 func (s *stage) start(p *person, command string, env ...string) {
-	j, log := &job{s.command(p, command), make(chan struct{})}, new(screen)
-	j.Env, j.Stdout, j.Stderr = append(j.Env, env...), log, log
+	j := &job{s.command(p, command), make(chan struct{})}
+	log := new(screen)
+	j.Env = append(j.Env, env...)
+	j.Stdout = log
+	j.Stderr = log
 	s.must(j.Start())
 	p.job = j
 	go func() {

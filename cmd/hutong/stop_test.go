@@ -22,7 +22,8 @@ const (
 // stops repeatedly starts a node with an empty data directory and sends SIGTERM after a growing delay, alternately once and repeatedly.
 // The node must exit with 0. The signal may kill it only before it has written or logged anything.
 func stops(ts *testscript.TestScript, _ bool, args []string) {
-	config, data := ts.MkAbs(args[0]), ts.MkAbs(args[1])
+	config := ts.MkAbs(args[0])
+	data := ts.MkAbs(args[1])
 	inOrder := 0
 	for i := 0; i < stopMoments || inOrder < stopMoments/2; i++ {
 		if i == 5*stopMoments {
@@ -49,7 +50,8 @@ func stopAfter(ts *testscript.TestScript, config string, after time.Duration, of
 	ts.Check(err)
 	c := exec.Command(path, "node", "run", "--config", config)
 	c.Env = append(os.Environ(), "HUTONG_PASSPHRASE="+ts.Getenv("HUTONG_PASSPHRASE"))
-	c.Stdout, c.Stderr = &log, &log
+	c.Stdout = &log
+	c.Stderr = &log
 	ts.Check(c.Start())
 	ended := make(chan struct{})
 	go func() {

@@ -57,9 +57,11 @@ func unpack(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 func providePassphrase(ts *testscript.TestScript, dir string, b *bundle.Bundle, file string) {
-	mirror, protector := "", keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
+	mirror := ""
+	protector := keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
 	if b.Mirror {
-		mirror, protector = b.Name, protectorOf(ts)
+		mirror = b.Name
+		protector = protectorOf(ts)
 		defer protector.Close()
 	}
 	p, err := province.Load(dir)

@@ -101,7 +101,8 @@ func (w *laterWriter) Write(body []byte) (int, error) {
 
 // buildLater builds the working tree with laterEdits and laterFiles, as the next minor release. It changes no file of the tree.
 func buildLater(t *testing.T) (program string) {
-	dir, replace := t.TempDir(), map[string]string{}
+	dir := t.TempDir()
+	replace := map[string]string{}
 	write := func(name string, content []byte) string {
 		path := filepath.Join(dir, strings.ReplaceAll(name, "/", "-"))
 		if err := os.WriteFile(path, content, 0o600); err != nil {
@@ -134,19 +135,22 @@ func buildLater(t *testing.T) (program string) {
 // buildOld builds the commit that lastRelease names. Before the first release that file does not exist, and HEAD takes its place. verifier
 // is the directory with the offline page's WebAssembly program.
 func buildOld(t *testing.T) (program, verifier string) {
-	version, commit := "", "HEAD"
+	version := ""
+	commit := "HEAD"
 	if text, err := os.ReadFile(filepath.Join(sourceRoot, lastRelease)); !errors.Is(err, fs.ErrNotExist) {
 		line := regexp.MustCompile(`^(\S+) ([0-9a-f]{40})\n$`).FindStringSubmatch(string(trusttest.Must(text, err)))
 		if line == nil {
 			t.Fatalf("%s has %q, want one line with a version and a full commit hash", lastRelease, text)
 		}
-		version, commit = line[1], line[2]
+		version = line[1]
+		commit = line[2]
 	}
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
 		t.Fatalf("this clone lacks commit %s of the last release (%v); fetch the whole history, for example with `git fetch --unshallow`", commit, err)
 	}
 	dir := t.TempDir()
-	program, verifier = filepath.Join(dir, "hutong-old"), filepath.Join(dir, "verifier")
+	program = filepath.Join(dir, "hutong-old")
+	verifier = filepath.Join(dir, "verifier")
 	runIn(t, sourceRoot, "git", "archive", "--prefix=source/", "-o", filepath.Join(dir, "source.tar"), commit)
 	runIn(t, dir, "tar", "-xf", "source.tar")
 	runIn(t, filepath.Join(dir, "source"), "go", "build", "-ldflags=-s -w", "-o", program, "./cmd/hutong")
@@ -169,7 +173,8 @@ func checkVersion(t *testing.T, program, want string) {
 func runIn(t *testing.T, dir, program string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", cmd, err, out)

@@ -55,7 +55,8 @@ type upgradeLoad struct {
 }
 
 func startUpgradeLoad(u *upgrade) *upgradeLoad {
-	ctx, token := u.t.Context(), u.token("welfare")
+	ctx := u.t.Context()
+	token := u.token("welfare")
 	open := func(id string) *authority.Authority {
 		return trusttest.Must(authority.Load(filepath.Join(u.dir, id), keyfile.Under(upgradePassphrase)))
 	}
@@ -66,7 +67,8 @@ func startUpgradeLoad(u *upgrade) *upgradeLoad {
 	}
 	running, cancel := context.WithCancel(ctx)
 	var group sync.WaitGroup
-	l.began, l.stop = time.Now(), func() {
+	l.began = time.Now()
+	l.stop = func() {
 		cancel()
 		group.Wait()
 	}
@@ -137,7 +139,9 @@ func (l *upgradeLoad) revokeOne(ctx context.Context, token string) error {
 }
 
 func (l *upgradeLoad) ask(ctx context.Context) {
-	in, want, to := verdict.Request{Credential: l.valid[rand.N(len(l.valid))]}, verdict.Valid, l.pick().Client
+	in := verdict.Request{Credential: l.valid[rand.N(len(l.valid))]}
+	want := verdict.Valid
+	to := l.pick().Client
 	l.mu.Lock()
 	switch n := rand.N(8); {
 	case n == 0:
@@ -145,7 +149,8 @@ func (l *upgradeLoad) ask(ctx context.Context) {
 	case n == 1:
 		to = l.mirror.Client
 	case n < 4 && len(l.revoked) > 0: // the index makes a node of Shanghai wait for the revocation
-		in, want = l.revoked[rand.N(len(l.revoked))], verdict.Invalid
+		in = l.revoked[rand.N(len(l.revoked))]
+		want = verdict.Invalid
 	}
 	l.mu.Unlock()
 	v, err := to.Verify(ctx, in)

@@ -163,7 +163,8 @@ func (u *upgrade) compareVerdicts(reader, output string, since *head.Document, o
 		u.t.Fatalf("%s gave no %d answers: %s", reader, len(u.credentials), output)
 	}
 	for i, c := range u.credentials {
-		v, want := out.Answers[i].Verdict, verdict.Valid
+		v := out.Answers[i].Verdict
+		want := verdict.Valid
 		if v == nil {
 			u.t.Fatalf("%s gave no verdict on %s: %s", reader, c.file, output)
 		}
@@ -176,7 +177,8 @@ func (u *upgrade) compareVerdicts(reader, output string, since *head.Document, o
 		}
 		same := findings == c.first
 		if c.revoked && offline { // a pack never makes a credential invalid
-			want, same = verdict.Indeterminate, len(v.Reasons) == 1 && v.Reasons[0].Code == verdict.StatusMayHaveChanged.Reason().Code
+			want = verdict.Indeterminate
+			same = len(v.Reasons) == 1 && v.Reasons[0].Code == verdict.StatusMayHaveChanged.Reason().Code
 		} else if c.revoked {
 			want = verdict.Invalid
 		}

@@ -93,12 +93,15 @@ func Write(w io.Writer, s *store.Store, label Label, records *Records, log *slog
 		}
 	}()
 	h := c.Header()
-	label.Cluster, label.Index, label.Term = h.Cluster, h.Index, h.Term
+	label.Cluster = h.Cluster
+	label.Index = h.Index
+	label.Term = h.Term
 	if s.Keys() != nil {
 		label.StorageKey = s.Keys().Current()
 	}
 	if records != nil {
-		label.Records, label.RecordsMissing = true, records.Missing
+		label.Records = true
+		label.RecordsMissing = records.Missing
 	}
 	head, err := label.bytes()
 	if err == nil {

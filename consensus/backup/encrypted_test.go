@@ -20,7 +20,8 @@ import (
 )
 
 func TestEncryptedBackup(t *testing.T) {
-	keys, log := trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(rand.Reader)))), slog.New(slog.DiscardHandler)
+	keys := trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(rand.Reader))))
+	log := slog.New(slog.DiscardHandler)
 	s := trusttest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: log, Keys: keys}))
 	defer s.Close()
 	var out bytes.Buffer
@@ -38,7 +39,9 @@ func TestEncryptedBackup(t *testing.T) {
 	}
 	_, r, _ := Open(bytes.NewReader(file), keys, false)
 	archive := trusttest.Must(io.ReadAll(r))
-	redated, plain, changed := label, label, bytes.Clone(file)
+	redated := label
+	plain := label
+	changed := bytes.Clone(file)
 	redated.Made++
 	plain.StorageKey = ""
 	changed[len(changed)-1] ^= 1
@@ -68,7 +71,8 @@ func TestEncryptedBackup(t *testing.T) {
 }
 
 func TestRecordsInABackup(t *testing.T) {
-	records, log := bytes.Repeat([]byte("a record. "), 20_000), slog.New(slog.DiscardHandler)
+	records := bytes.Repeat([]byte("a record. "), 20_000)
+	log := slog.New(slog.DiscardHandler)
 	for _, keys := range []*atrest.Keys{nil, trusttest.Must(atrest.NewKeys(trusttest.NewKey()))} {
 		s := trusttest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Logger: log, Keys: keys}))
 		defer s.Close()

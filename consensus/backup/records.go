@@ -64,7 +64,8 @@ func (c *chunkReader) Read(b []byte) (n int, _ error) {
 	if c.err == nil {
 		b = b[:min(uint64(len(b)), uint64(c.left))]
 		if c.err = c.read(b); c.err == nil {
-			n, c.left = len(b), c.left-uint32(len(b))
+			n = len(b)
+			c.left = c.left - uint32(len(b))
 			c.sum.Write(b)
 		}
 	}

@@ -47,16 +47,21 @@ func New() *World {
 	const day = trusttest.Day
 	w := trusttest.NewWorld(trusttest.Config{Time: Start, Keys: &keys})
 	for _, code := range []trust.Province{Own, Foreign} {
-		p, types := w.Admit(code), []string{"11100001"}
-		p.Entry.Since, p.Entry.Types, p.ListLifetime = Start-100*day, []string{"11*"}, 30*day
+		p := w.Admit(code)
+		types := []string{"11100001"}
+		p.Entry.Since = Start - 100*day
+		p.Entry.Types = []string{"11*"}
+		p.ListLifetime = 30 * day
 		for i, g := range []trusttest.Grant{{ID: "police", Code: Police, Types: types}, {ID: "labour", Code: Labour, Types: types, Operated: true}} {
 			authority := p.AddAuthority(g)
 			// Tests rely on these dates and serial numbers.
 			t := certs.Template{CommonName: g.ID, OrganizationCode: g.Code, NotBefore: Start - 50*day, NotAfter: Start + 1000*day, Serial: []byte(g.ID)}
 			authority.Certificate = p.CA.Certify(t, authority.Key.Public())
 			a := &p.NewAnchors[i]
-			a.Name, a.Certificate = g.ID, authority.Certificate.Raw
-			a.Since, a.StatusCoverage.Since = Start-40*day, Start-40*day
+			a.Name = g.ID
+			a.Certificate = authority.Certificate.Raw
+			a.Since = Start - 40*day
+			a.StatusCoverage.Since = Start - 40*day
 		}
 	}
 	w.NextNational(nil)

@@ -100,7 +100,8 @@ func Claim(disk vfs.FS, path string, want Identity) (*Dir, error) {
 	if err := checkUnused(disk, path); err != nil {
 		return nil, err
 	}
-	want.Format, want.Version = identityFormat, 0
+	want.Format = identityFormat
+	want.Version = 0
 	rand.Read(want.Incarnation[:])
 	d = &Dir{disk: disk, path: path}
 	if err := d.write(want); err != nil {

@@ -70,7 +70,10 @@ func inspect(cfg replica.Config, then func([]raft.Server) error) (Inspection, er
 // read fills f from the log and from at, which describes the state and may be nil. It returns the latest configuration.
 func (f *Inspection) read(logs raft.LogStore, at *raft.SnapshotMeta) (servers []raft.Server, err error) {
 	if at != nil {
-		f.Snapshot, f.LastIndex, f.LastTerm, servers = at.Index, at.Index, at.Term, at.Configuration.Servers
+		f.Snapshot = at.Index
+		f.LastIndex = at.Index
+		f.LastTerm = at.Term
+		servers = at.Configuration.Servers
 	}
 	first, last, err := replica.Bounds(logs)
 	if err != nil {
@@ -82,7 +85,8 @@ func (f *Inspection) read(logs raft.LogStore, at *raft.SnapshotMeta) (servers []
 			return nil, err
 		}
 		if i > f.LastIndex {
-			f.LastIndex, f.LastTerm = l.Index, l.Term
+			f.LastIndex = l.Index
+			f.LastTerm = l.Term
 		}
 		if l.Type == raft.LogConfiguration {
 			servers = raft.DecodeConfiguration(l.Data).Servers

@@ -50,7 +50,9 @@ func Recover(ctx context.Context, cfg replica.Config, how RecoverOptions) (Inspe
 		if err != nil {
 			return err
 		}
-		files, before, copied := cfg.Disk(), cfg.Dir+datadir.BeforeRecover, cfg
+		files := cfg.Disk()
+		before := cfg.Dir + datadir.BeforeRecover
+		copied := cfg
 		if _, err := files.Stat(before); err == nil {
 			return fmt.Errorf("%w: %s is left from an earlier recovery; move it away first", ErrRecover, before)
 		}
@@ -92,7 +94,8 @@ func replaceDir(files vfs.FS, from, to string) error {
 // check requires Lost to name exactly the other members, which shows that the operator knows them.
 func (how RecoverOptions) check(self string, ids []string) error {
 	others := replica.Without(ids, self)
-	unknown, unnamed := replica.Without(how.Lost, ids...), replica.Without(others, how.Lost...)
+	unknown := replica.Without(how.Lost, ids...)
+	unnamed := replica.Without(others, how.Lost...)
 	switch {
 	case !slices.Contains(ids, self):
 		return fmt.Errorf("%w: %s is not in the latest configuration of its own log; it was removed or never admitted", ErrRecover, self)
@@ -200,7 +203,8 @@ func trialRun(ctx context.Context, cfg replica.Config, offline raft.Transport) e
 	if _, err := replica.Claim(cfg); err != nil {
 		return err
 	}
-	cfg.HeartbeatTimeout, cfg.ElectionTimeout = 200*time.Millisecond, 200*time.Millisecond
+	cfg.HeartbeatTimeout = 200 * time.Millisecond
+	cfg.ElectionTimeout = 200 * time.Millisecond
 	return withReplica(cfg, func(core *replica.Replica, _ *datadir.Dir) error {
 		if err := core.CheckLog(); err != nil {
 			return err

@@ -55,7 +55,8 @@ func Restore(cfg replica.Config, file io.Reader, how RestoreOptions) (label back
 	if err := how.checkLabel(cfg, label); err != nil {
 		return label, err
 	}
-	files, fresh := cfg.Disk(), cfg
+	files := cfg.Disk()
+	fresh := cfg
 	fresh.Dir += datadir.Restoring
 	unlock, err := lockBeside(files, cfg.Dir)
 	if err != nil {
@@ -92,7 +93,10 @@ func lockBeside(files vfs.FS, dir string) (unlock func(), _ error) {
 	} else if err != nil {
 		return nil, err
 	}
-	return func() { _, _ = files.Remove(dir+".lock"), lock.Close() }, nil
+	return func() {
+		_ = files.Remove(dir + ".lock")
+		_ = lock.Close()
+	}, nil
 }
 
 // checkLabel rejects the backup of another province, federation or cluster.
@@ -141,7 +145,11 @@ func (how RestoreOptions) build(cfg replica.Config, file io.Reader, label backup
 		return fmt.Errorf("creating the Raft log of the restored state: %w", err)
 	}
 	// Restored nodes admit each other like the founders of a new cluster.
-	return dir.Change(func(id *datadir.Identity) { id.Begun, id.Founding, id.Origin = true, true, origin })
+	return dir.Change(func(id *datadir.Identity) {
+		id.Begun = true
+		id.Founding = true
+		id.Origin = origin
+	})
 }
 
 // origin names all that decides the restored state in s: the backup, the members in any order, and the operator's statement.
@@ -230,7 +238,8 @@ func replaceMembers(old raft.Configuration, given []replica.Member) (next raft.C
 	for _, m := range given {
 		s := m.Server()
 		if was, err := replica.Find(old.Servers, m.ID); err == nil {
-			s.Suffrage, s.Address = was.Suffrage, cmp.Or(s.Address, was.Address)
+			s.Suffrage = was.Suffrage
+			s.Address = cmp.Or(s.Address, was.Address)
 		}
 		if s.Address == "" {
 			return next, nil, fmt.Errorf("%w: it does not know %s; give its address: %s=HOST:PORT", ErrRestore, m.ID, m.ID)
@@ -301,7 +310,8 @@ func rollback(current, next *registry.View) string {
 		return fmt.Sprintf("it would lower the national list below %d", current.National.Sequence)
 	}
 	for _, code := range current.Codes() {
-		c, n := current.Provinces[code], cmp.Or(next.Provinces[code], &registry.Province{})
+		c := current.Provinces[code]
+		n := cmp.Or(next.Provinces[code], &registry.Province{})
 		switch {
 		case c.Head != nil && (n.Head == nil || n.Head.Epoch < c.Head.Epoch || (n.Head.Epoch == c.Head.Epoch && n.Head.Sequence < c.Head.Sequence)):
 			return fmt.Sprintf("it would lower the head of %s below %d of epoch %d", code, c.Head.Sequence, c.Head.Epoch)

@@ -187,7 +187,9 @@ func (s *stateSender) serve(_ context.Context, from string, q stateRequest) (sta
 			return stateResponse{}, s.supervisor.CheckDisk(err)
 		}
 		s.log.Info("sending the state to a node that diverged", "member", from, "applied", c.Header().Index, "bytes", c.Header().Size)
-		s.to, s.offset, s.archive = from, 0, c.Reader()
+		s.to = from
+		s.offset = 0
+		s.archive = c.Reader()
 		s.idle = time.AfterFunc(stateIdle, s.release)
 	}
 	if s.archive == nil || s.to != from || s.offset != q.Offset {

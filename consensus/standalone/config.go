@@ -34,7 +34,8 @@ type Config struct {
 }
 
 func (c *Config) fill() {
-	c.FS, c.Logger = cmp.Or(c.FS, store.GroupDisk), cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	c.FS = cmp.Or(c.FS, store.GroupDisk)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Clock == nil {
 		c.Clock = time.Now
 	}

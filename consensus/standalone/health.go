@@ -118,7 +118,8 @@ func (r *Registry) free() uint64 {
 
 // checkRoom returns ErrFull unless the disk has room for writes, and logs each change. The caller holds mu.
 func (r *Registry) checkRoom() error {
-	free, want := r.free(), uint64(mostRoom)
+	free := r.free()
+	want := uint64(mostRoom)
 	if free < want {
 		want = min(want, leastRoom+r.store.Load().Size().DiskBytes)
 	}

@@ -149,7 +149,8 @@ func (r *Registry) correctPin() bool {
 // openWritable opens the database for writes. The caller holds mu.
 func (r *Registry) openWritable() error {
 	c := r.cfg.store()
-	c.Fatal, c.Damaged = r.diskFailed, r.diskFailedLater
+	c.Fatal = r.diskFailed
+	c.Damaged = r.diskFailedLater
 	c.Background = func(err error) { // Pebble retries flushes and compactions; on a full disk that would exhaust the memory
 		if disk.IsFull(err) {
 			r.diskFailedLater(err)
@@ -188,7 +189,8 @@ func (r *Registry) publish() error {
 		return err
 	}
 	view := r.machine.View()
-	view.Reads, view.Newest = r.cfg.Reads, min(view.Newest, newestHead(view))
+	view.Reads = r.cfg.Reads
+	view.Newest = min(view.Newest, newestHead(view))
 	if err := r.readings.Publish(view, v); err != nil {
 		r.cfg.Logger.Error("an old view of the state was not closed", "error", err)
 	}

@@ -96,7 +96,8 @@ func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []s
 		if err != nil {
 			return err
 		}
-		found, examined := slices.ContainsFunc(void, VoidFinal), 0
+		found := slices.ContainsFunc(void, VoidFinal)
+		examined := 0
 		lower, upper := store.AuthorityEvents(p.code, uint8(e.Kind), e.Subject, authority)
 		err = b.Scan(lower, upper, func(key, _ []byte) error {
 			logged, ok, err := readEvent(b, p.code, key, hidden)

@@ -61,7 +61,10 @@ func Decode(b []byte) (any, error) {
 	}
 	var c command
 	if kind := kindAt(b); kind != 0 {
-		c.Version, c.Kind, c.Body = Version, kind, b[3:] // saves a copy of a large trust list
+		// saves a copy of a large trust list
+		c.Version = Version
+		c.Kind = kind
+		c.Body = b[3:]
 	} else if err := decode(b, &c); err != nil {
 		return nil, fmt.Errorf("reading a command: %w", err)
 	}

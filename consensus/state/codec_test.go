@@ -24,8 +24,10 @@ func TestDecodeRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	newer, kind := bytes.Clone(good), bytes.Clone(good)
-	newer[1], kind[2] = 2, 23
+	newer := bytes.Clone(good)
+	kind := bytes.Clone(good)
+	newer[1] = 2
+	kind[2] = 23
 	for name, tc := range map[string]struct {
 		b       []byte
 		unknown bool

@@ -96,7 +96,8 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 	if err := truncateToPin(b, p, c.Log, own); err != nil {
 		return err
 	}
-	p.minHead, p.heartbeats.lost = nil, true
+	p.minHead = nil
+	p.heartbeats.lost = true
 	b.Delete(store.MinHeadKey(p.code))
 	if p.head != nil && p.head.Compromise() != *c {
 		p.head = nil
@@ -105,7 +106,10 @@ func rollBack(b *store.Batch, p *province, c *national.Compromise, own bool) err
 	if p.list != nil && p.list.Digest == c.TrustList {
 		p.log.leafCount.facts = p.list.facts
 	} else {
-		p.list, p.shrunk, p.lastComplete, p.keyDropped = nil, "", trust.Digest{}, false
+		p.list = nil
+		p.shrunk = ""
+		p.lastComplete = trust.Digest{}
+		p.keyDropped = false
 		b.Delete(store.FactsKey(p.code))
 	}
 	return p.log.recount(b)

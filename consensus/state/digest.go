@@ -109,7 +109,9 @@ func (f *digestChain) append(b *store.Batch, entry Decided, command []byte, repl
 	c := f.buffer[:0].number(digestForm).digest(f.last).number(entry.Index).number(uint64(entry.Kind)).digest(sha256.Sum256(command)).reply(reply)
 	c = summary(append(c.number(uint64(len(f.noted))), f.noted...))
 	entry.Digest = c.sum()
-	f.buffer, f.noted, f.last = c, f.noted[:0], entry.Digest
+	f.buffer = c
+	f.noted = f.noted[:0]
+	f.last = entry.Digest
 	b.Set(store.DecidedKey(entry.Index%DigestsKept), encode(entry))
 	return nil
 }
@@ -155,7 +157,8 @@ func (p *province) summary(c canon) canon {
 	if p.list == nil { // as after a start, also if a rollback has dropped the list
 		p.anchors = anchorsCache{}
 	} else if p.anchors.of != p.list {
-		p.anchors.of, p.anchors.sum = p.list, canon(nil).anchors(p.list).sum()
+		p.anchors.of = p.list
+		p.anchors.sum = canon(nil).anchors(p.list).sum()
 	}
 	c = c.text(string(p.code)).flag(p.entry != nil).number(p.epoch).number(p.log.given).flag(p.log.diverged)
 	c = c.log(p.log.tree, p.log.end).digest(p.log.leafCount.sum).log(p.log.staged, p.log.stagedEnd).digest(p.log.stagedList)
@@ -171,7 +174,8 @@ func (p *province) summary(c canon) canon {
 		documents[2] = p.minHead.Digest
 	}
 	if p.evidence != nil {
-		documents[3], documents[4] = p.evidence.A.Digest, p.evidence.B.Digest
+		documents[3] = p.evidence.A.Digest
+		documents[4] = p.evidence.B.Digest
 	}
 	for _, d := range documents {
 		c = c.digest(d)
@@ -181,7 +185,9 @@ func (p *province) summary(c canon) canon {
 
 // summarize updates sum after a change.
 func (p *province) summarize() {
-	p.dirty, p.log.dirty, p.unseen = false, false, true
+	p.dirty = false
+	p.log.dirty = false
+	p.unseen = true
 	p.sum = p.summary(make(canon, 0, 1024)).sum()
 }
 

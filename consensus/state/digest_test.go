@@ -195,7 +195,8 @@ func TestDigestCoversTables(t *testing.T) {
 
 // TestMinimumHeadSurvivesRestart: a minimum head enters the digest with the entry that sets it. Otherwise a restarted node would disagree with the others.
 func TestMinimumHeadSurvivesRestart(t *testing.T) {
-	w, p := consensustest.New(), newPair(t)
+	w := consensustest.New()
+	p := newPair(t)
 	for i, s := range p.stores {
 		b := s.NewBatch()
 		if err := MarkRecovering(b, &registry.View{}, consensustest.Start, "restored", false); err != nil {
@@ -206,7 +207,8 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 		}
 		p.load(i)
 	}
-	basis, foreign := Basis{National: w.Chain[0].Digest}, w.Provinces[consensustest.Foreign]
+	basis := Basis{National: w.Chain[0].Digest}
+	foreign := w.Provinces[consensustest.Foreign]
 	foreign.NextList(nil)
 	p.apply(&AcceptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.Raws()})
 	p.apply(&FinishRecovery{Now: consensustest.Start, Basis: basis, HighestHeads: [][]byte{foreign.NextHead(consensustest.Start, nil).Raw}})

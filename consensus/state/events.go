@@ -74,7 +74,10 @@ type histories struct {
 // add reads the event of a key. It returns errEnough if the history is too long.
 func (h *histories) add(key, _ []byte) error {
 	if prefix := store.HistoryPrefix(key); !bytes.Equal(prefix, h.prefix) {
-		h.prefix, h.start, h.keys, h.counting = bytes.Clone(prefix), len(h.entries), 0, 0
+		h.prefix = bytes.Clone(prefix)
+		h.start = len(h.entries)
+		h.keys = 0
+		h.counting = 0
 	}
 	e, found, err := h.read(key)
 	if found {
@@ -153,7 +156,8 @@ func eventKeys(p trust.Province, position uint64, s *statuslog.SignedBatch, f fu
 		order[i] = binary.BigEndian.Uint64(s.Events[i].Subject[:])&^0xffff | uint64(i)
 	}
 	slices.Sort(order)
-	keys, key := store.NewLeafIndex(p, s.Authority, position), make([]byte, 0, 40)
+	keys := store.NewLeafIndex(p, s.Authority, position)
+	key := make([]byte, 0, 40)
 	for _, o := range order {
 		i := int(o & 0xffff)
 		f(i, keys.AppendKey(key, uint8(s.Events[i].Kind), s.Events[i].Subject, uint32(i)))

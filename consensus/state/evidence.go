@@ -98,7 +98,8 @@ func (p *province) setEvidence(b *store.Batch, e *registry.Evidence) {
 	if p.evidence != nil {
 		return
 	}
-	p.evidence, p.dirty = e, true
+	p.evidence = e
+	p.dirty = true
 	stored := encode(proof{A: e.A.Raw, B: e.B.Raw, Fork: forkOf(e.Fork)})
 	b.Set(store.EvidenceKey(p.code), stored)
 	b.Set(store.PastEvidenceKey(p.code, e.A.Epoch), stored)

@@ -21,7 +21,9 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	own, w, index := consensustest.Own, consensustest.New(), uint64(0)
+	own := consensustest.Own
+	w := consensustest.New()
+	index := uint64(0)
 	load := func() *Machine {
 		v := consensustest.Must(s.View())
 		defer v.Close()

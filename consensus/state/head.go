@@ -36,7 +36,8 @@ func (m *Machine) prepareHead(b *store.Batch, c *PrepareHead) error {
 	if err != nil {
 		return err
 	}
-	p.pending, p.pendingEntry = payload, m.entry
+	p.pending = payload
+	p.pendingEntry = m.entry
 	b.Set(store.PendingKey(p.code), payload)
 	p.dirty = true
 	return nil
@@ -80,14 +81,16 @@ func (m *Machine) signHead(b *store.Batch, c *SignHead) error {
 		return trust.Refuse(trust.DigestMismatch, "the signed head of %s has digest %s, want %s, which was agreed", p.code, d.Digest.Short(), want.Short())
 	}
 	p.setHead(b, d)
-	p.pending, p.headEntry = nil, p.pendingEntry
+	p.pending = nil
+	p.headEntry = p.pendingEntry
 	b.Delete(store.PendingKey(p.code))
 	return nil
 }
 
 func (p *province) setHead(b *store.Batch, d *head.Document) {
 	rememberHead(b, p, d)
-	p.head, p.dirty = d, true
+	p.head = d
+	p.dirty = true
 	b.Set(store.HeadKey(p.code), d.Raw)
 }
 

@@ -81,7 +81,8 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 	if hb.Time > c.Now.Add(m.national.skew()) {
 		return trust.Refuse(trust.FromFuture, "time %s of the issuer heartbeat is later than %s, want at most %s ahead", hb.Time, c.Now, m.national.skew())
 	}
-	latest, s := min(hb.Time, c.Now), p.heartbeats.times[i]
+	latest := min(hb.Time, c.Now)
+	s := p.heartbeats.times[i]
 	proposals, err := Proposals(b, hb.Authority)
 	if err != nil {
 		return err
@@ -105,7 +106,8 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 	}
 	putHeartbeats(b, hb.Authority, s)
 	p.heartbeats.times = slices.Clone(p.heartbeats.times)
-	p.heartbeats.times[i], p.unseen = s, true
+	p.heartbeats.times[i] = s
+	p.unseen = true
 	return nil
 }
 
@@ -158,11 +160,14 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 		before[interval.Authority] = old.times[i]
 		b.Delete(heartbeatKey(interval.Authority))
 	}
-	p.heartbeats.times, p.unseen = nil, true
+	p.heartbeats.times = nil
+	p.unseen = true
 	for _, interval := range p.heartbeats.intervals() {
 		s, kept := before[interval.Authority]
 		if !kept || old.lost || voided[interval.Authority] {
-			s.Latest, s.Generation = 0, max(uint64(now), s.Generation+1) // a restored cluster has forgotten its last generations, but time has passed them
+			// a restored cluster has forgotten its last generations, but time has passed them
+			s.Latest = 0
+			s.Generation = max(uint64(now), s.Generation+1)
 		}
 		putHeartbeats(b, interval.Authority, s)
 		p.heartbeats.times = append(p.heartbeats.times, s)
@@ -172,7 +177,8 @@ func (p *province) followHeartbeats(b *store.Batch, now trust.Time) error {
 
 // forgetHeartbeatsAfter forgets the times that a wrong clock has left. They would hide that a heartbeat is overdue.
 func (p *province) forgetHeartbeatsAfter(b *store.Batch, now trust.Time) {
-	p.heartbeats.times, p.unseen = slices.Clone(p.heartbeats.times), true
+	p.heartbeats.times = slices.Clone(p.heartbeats.times)
+	p.unseen = true
 	for i, interval := range p.heartbeats.intervals() {
 		s := &p.heartbeats.times[i]
 		if s.Latest > now {

@@ -54,7 +54,8 @@ func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHear
 func (r *replicas) checkReload() {
 	r.t.Helper()
 	r.checkEqual("after issuer heartbeats")
-	got, want := r.all[1].View().Provinces[consensustest.Own].OwnHeartbeats, r.own().OwnHeartbeats
+	got := r.all[1].View().Provinces[consensustest.Own].OwnHeartbeats
+	want := r.own().OwnHeartbeats
 	if !reflect.DeepEqual(got, want) {
 		r.t.Errorf("signs after a restart = %+v, want %+v", got, want)
 	}
@@ -84,8 +85,10 @@ func TestRefusedHeartbeats(t *testing.T) {
 
 func TestHeartbeatsReachTheHead(t *testing.T) {
 	r := withIntervals(t)
-	ahead, older := r.heartbeatCommand(police, later+10), r.heartbeatCommand(police, later+5)
-	ahead.Heartbeat.Time, older.Now = later+70, later+20
+	ahead := r.heartbeatCommand(police, later+10)
+	older := r.heartbeatCommand(police, later+5)
+	ahead.Heartbeat.Time = later + 70
+	older.Now = later + 20
 	r.apply(ahead)
 	r.apply(older)
 	r.checkReload()
@@ -120,7 +123,8 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 	}
 	r.apply(r.heartbeatCommand(police, later))
 	r.issueHead(later)
-	before, log := size(), r.own().Log
+	before := size()
+	log := r.own().Log
 	for i := range trust.Time(500) {
 		r.apply(r.heartbeatCommand(police, later+1+i))
 	}
@@ -164,7 +168,8 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 		}, true, true},
 		"a new epoch": {func(r *replicas) {
 			next := r.world.NextNational(func(l *national.List) {
-				l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, new(r.own().Head.Log)
+				l.Provinces[0].Epoch = 2
+				l.Provinces[0].LogState = new(r.own().Head.Log)
 			})
 			r.apply(&AcceptNational{Now: later + 1, Before: r.basis().National, Raws: [][]byte{next.Raw}})
 		}, true, true},

@@ -83,7 +83,8 @@ func priorResult(r store.Reader, db logStore, notCounting registry.Uncounted, au
 	if err != nil || !held || notCounting.Has(receipt.Position) {
 		return nil, err
 	}
-	receipt.First, receipt.Count = u.First, u.Count
+	receipt.First = u.First
+	receipt.Count = u.Count
 	return &PriorResult{Content: u.Content, Receipt: receipt}, nil
 }
 
@@ -178,7 +179,8 @@ func (k keyRetention) record(b *store.Batch, s *statuslog.SignedBatch, parts []P
 	}
 	if len(added.Keys) > 0 {
 		b.Set(store.KeyQueueEntry(authority, q.Next), encode(added))
-		q.Next, q.Held = q.Next+1, q.Held+uint64(len(added.Keys))
+		q.Next = q.Next + 1
+		q.Held = q.Held + uint64(len(added.Keys))
 	}
 	if err := k.expire(b, authority, &q); err != nil {
 		return 0, err
@@ -206,7 +208,8 @@ func (k keyRetention) expire(b *store.Batch, authority trust.Digest, q *keyQueue
 			return err
 		}
 		b.Delete(entry)
-		q.Oldest, q.Held = q.Oldest+1, q.Held-uint64(len(old.Keys))
+		q.Oldest = q.Oldest + 1
+		q.Held = q.Held - uint64(len(old.Keys))
 	}
 	return nil
 }

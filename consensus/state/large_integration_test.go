@@ -89,7 +89,8 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 func TestRestartCountsFewLeaves(t *testing.T) {
 	const code = consensustest.Own
 	r := newReplicas(t, 2, 2)
-	m, p := r.all[0], r.world.Provinces[code]
+	m := r.all[0]
+	p := r.world.Provinces[code]
 	for held := m.View().Provinces[code].Log.Size; held < countStep+100; {
 		var batches [][]byte
 		for range MaxBatches {

@@ -14,7 +14,8 @@ import (
 
 // NowVerifiable returns the indexes of p's leaves that were stored unverified and that verify under the keys of l.
 func NowVerifiable(v store.Reader, p *registry.Province, l *list.List, bad *BadLeaves) (indexes []uint64, err error) {
-	db, counter := logStore{p.Code}, statuslog.NewCounter(l)
+	db := logStore{p.Code}
+	counter := statuslog.NewCounter(l)
 	if p.List == nil { // after a rollback nothing has counted the leaves
 		return db.verifiable(v, counter, 0, p.Log.Size, bad)
 	}

@@ -138,7 +138,8 @@ func (t *leafCount) export(size uint64, root trust.Digest) *Counted {
 	for _, leaf := range t.notCounting {
 		at := slices.Index(c.Whys, leaf.Why)
 		if at < 0 {
-			at, c.Whys = len(c.Whys), append(c.Whys, leaf.Why)
+			at = len(c.Whys)
+			c.Whys = append(c.Whys, leaf.Why)
 		}
 		c.Not = binary.AppendUvarint(c.Not, (leaf.Position-last)<<4|uint64(at))
 		last = leaf.Position
@@ -154,14 +155,16 @@ func (c *Counted) uncounted() (registry.Uncounted, error) {
 	if c.Count == 0 {
 		return nil, nil
 	}
-	all, last := make(registry.Uncounted, 0, min(c.Count, maxUncounted)), uint64(0)
+	all := make(registry.Uncounted, 0, min(c.Count, maxUncounted))
+	last := uint64(0)
 	for rest := c.Not; len(rest) > 0; {
 		n, size := binary.Uvarint(rest)
 		if size <= 0 || n&15 >= uint64(len(c.Whys)) {
 			return nil, fmt.Errorf("reading which leaves do not count: byte %d of %d", len(c.Not)-len(rest), len(c.Not))
 		}
 		last += n >> 4
-		all, rest = append(all, registry.UncountedLeaf{Position: last, Why: c.Whys[n&15]}), rest[size:]
+		all = append(all, registry.UncountedLeaf{Position: last, Why: c.Whys[n&15]})
+		rest = rest[size:]
 	}
 	return all, nil
 }

@@ -14,7 +14,8 @@ import (
 func TestNewListIsCountedBeforehand(t *testing.T) {
 	const code = consensustest.Own
 	r := newReplicas(t, 2, 7) // the root of eight leaves is stored
-	m, p := r.all[0], r.world.Provinces[code]
+	m := r.all[0]
+	p := r.world.Provinces[code]
 	doc := p.NextList(func(l *list.List) {
 		for i := range l.Anchors {
 			for k := range l.Anchors[i].StatusKeys {
@@ -42,7 +43,8 @@ func TestNewListIsCountedBeforehand(t *testing.T) {
 
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{p.Batch(held.Log.Size+1, consensustest.Revoked("meanwhile"))}})
 	metadata := map[string][]byte{}
-	first, last := store.LeafMetadataKey(code, 0), store.LeafMetadataKey(code, held.Log.Size)
+	first := store.LeafMetadataKey(code, 0)
+	last := store.LeafMetadataKey(code, held.Log.Size)
 	err := v.Scan(first, last, func(key, value []byte) error {
 		metadata[string(key)] = append([]byte(nil), value...)
 		return nil

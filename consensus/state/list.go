@@ -70,10 +70,13 @@ func (n *NewList) check(r store.Reader, p *province) error {
 // setList puts a checked list in force. Omitting an anchor or key changes verdicts about the past, so the province is reported as
 // shrunk until a later list restores it.
 func (p *province) setList(b *store.Batch, raw []byte, n *NewList, roots []*certs.Certificate) error {
-	p.shrunk, p.lastComplete, p.keyDropped = n.Shrunk, n.LastComplete, n.KeyDropped
+	p.shrunk = n.Shrunk
+	p.lastComplete = n.LastComplete
+	p.keyDropped = n.KeyDropped
 	p.list = newStoredList(raw, &n.Facts, roots)
 	p.list.put(b)
-	p.log.leafCount.facts, p.dirty = &n.Facts, true
+	p.log.leafCount.facts = &n.Facts
+	p.dirty = true
 	if err := p.log.restoreCount(b, n.Counted); err != nil {
 		return err
 	}
@@ -87,6 +90,7 @@ func (p *province) replaceEnvelope(b *store.Batch, raw []byte, n *NewList, roots
 	if !p.list.ListKeysRevoked || n.Facts.Findings.ListKeysRevoked {
 		return
 	}
-	p.list, p.dirty = newStoredList(raw, &n.Facts, roots), true
+	p.list = newStoredList(raw, &n.Facts, roots)
+	p.dirty = true
 	p.list.put(b)
 }

@@ -58,14 +58,16 @@ func (l *statusLog) putLeaf(b *store.Batch, leaf *newLeaf, verified bool) {
 	StoreLeaf(l.code, leaf.Leaf, leaf.raw, s, b.Set)
 	b.Set(l.db().metadataKey(leaf.index), StoredLeafMetadata(s, leaf.Position, verified))
 	b.Set(store.BatchKey(l.code, s.Digest), encode(leaf.Position))
-	keys, key := store.NewLeafIndex(l.code, s.Authority, leaf.Position), []byte(nil)
+	keys := store.NewLeafIndex(l.code, s.Authority, leaf.Position)
+	key := []byte(nil)
 	for i := range s.Events {
 		e := &s.Events[i]
 		key = keys.AppendKey(key[:0], uint8(e.Kind), e.Subject, uint32(i))
 		b.SetUnindexed(key)
 	}
 
-	l.read, l.dirty = sumOfBatch(l.read, s), true
+	l.read = sumOfBatch(l.read, s)
+	l.dirty = true
 }
 
 func (l *statusLog) putLeaves(b *store.Batch, leaves []newLeaf, unverified []uint64) {
@@ -81,7 +83,8 @@ func (l *statusLog) putLeaves(b *store.Batch, leaves []newLeaf, unverified []uin
 // append adds a batch at a position after the last leaf. The leaf is recorded at notBefore, or at the time of the last leaf if that is later.
 func (l *statusLog) append(b *store.Batch, s *statuslog.SignedBatch, position uint64, notBefore trust.Time, verified bool) (Receipt, error) {
 	leaf := statuslog.Leaf{Position: position, Recorded: max(notBefore, l.end.Recorded), Signed: s.Raw}
-	index, raw := l.tree.Size(), leaf.Marshal()
+	index := l.tree.Size()
+	raw := leaf.Marshal()
 	l.putLeaf(b, &newLeaf{leaf, index, raw, s}, verified)
 	l.tree.AppendNoting(raw, l.db().putNodes(b))
 	l.end = endAfter(leaf)
@@ -108,8 +111,11 @@ func (l *statusLog) clear(b *store.Batch) {
 	for _, bounds := range store.WholeLog(l.code) {
 		b.DeleteRange(bounds[0], bounds[1])
 	}
-	l.tree, l.end = statuslog.NewTree(), logEnd{}
-	l.staged, l.stagedEnd, l.stagedList = nil, logEnd{}, trust.Digest{}
+	l.tree = statuslog.NewTree()
+	l.end = logEnd{}
+	l.staged = nil
+	l.stagedEnd = logEnd{}
+	l.stagedList = trust.Digest{}
 	l.dirty = true
 }
 

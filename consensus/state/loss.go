@@ -48,7 +48,12 @@ func extentOf(p *registry.Province) (e registry.Extent) {
 		return e
 	}
 	if h := p.Head; h != nil {
-		e.Epoch, e.Head, e.Issued, e.Leaves, e.TrustList, e.ListDigest = h.Epoch, h.Sequence, h.Issued, h.Log.Size, h.TrustList.Number, h.TrustList.Digest
+		e.Epoch = h.Epoch
+		e.Head = h.Sequence
+		e.Issued = h.Issued
+		e.Leaves = h.Log.Size
+		e.TrustList = h.TrustList.Number
+		e.ListDigest = h.TrustList.Digest
 	}
 	for _, authority := range slices.Sorted(maps.Keys(p.LastBatches)) {
 		e.Batches = append(e.Batches, registry.LastBatch{Authority: authority, Number: p.LastBatches[authority]})
@@ -70,7 +75,8 @@ func (m *Machine) reportLoss(b *store.Batch, mirrors []string) {
 	l := registry.Loss{Why: u.Why, Since: u.Since, Finished: m.newest, From: u.From, To: extentOf(m.ownView()), Without: u.Without, Mirrors: mirrors}
 	l.UnpublishedSince = cmp.Or(l.To.Issued, l.Since)
 	if old := m.recovery.loss; old != nil && old.Acknowledged.IsZero() {
-		l.Since, l.UnpublishedSince = min(l.Since, old.Since), min(l.UnpublishedSince, old.UnpublishedSince)
+		l.Since = min(l.Since, old.Since)
+		l.UnpublishedSince = min(l.UnpublishedSince, old.UnpublishedSince)
 		l.Mirrors = slices.Compact(slices.Sorted(slices.Values(slices.Concat(mirrors, old.Mirrors))))
 	}
 	m.recovery.setLoss(b, l)
@@ -89,7 +95,8 @@ func acknowledgeLoss(m *Machine, b *store.Batch, c *AcknowledgeLoss) error {
 		return trust.Refuse(Conflict, "that is not the report of the latest recovery; read it again")
 	case l.Acknowledged.IsZero():
 		read := *l
-		read.Acknowledged, read.By = c.Now, c.By
+		read.Acknowledged = c.Now
+		read.By = c.By
 		m.recovery.setLoss(b, read)
 	}
 	return nil

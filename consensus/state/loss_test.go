@@ -37,7 +37,8 @@ func TestEveryKindOfStateDeclaresItsRestore(t *testing.T) {
 
 func TestRecoveryVoidsAndReports(t *testing.T) {
 	const start = consensustest.Start
-	w, p := consensustest.New(), newPair(t)
+	w := consensustest.New()
+	p := newPair(t)
 	basis := Basis{National: w.Chain[0].Digest}
 	proposal := &OpenProposal{Now: start, Authority: "A", Officer: Officer{Name: "li"}, Events: []statuslog.Event{{}}}
 	recoverAt := func(since, now trust.Time) {

@@ -66,7 +66,8 @@ func Load(own trust.Province, v *store.View) (*Machine, error) {
 	lower, upper := store.AllProvinces()
 	err = scan(v, lower, upper, func(key []byte, r *record) error {
 		p := m.addProvince(store.ProvinceOf(key))
-		p.headEntry, p.pendingEntry = m.applied, m.applied
+		p.headEntry = m.applied
+		p.pendingEntry = m.applied
 		if err := p.load(v, r, m.national.list); err != nil {
 			return fmt.Errorf("loading province %s: %w", p.code, err)
 		}
@@ -114,7 +115,8 @@ func (m *Machine) Apply(b *store.Batch, index, term uint64, data []byte) (Reply,
 	if err != nil {
 		return Reply{}, fmt.Errorf("applying entry %d: %w", index, err)
 	}
-	m.entry, m.receipts = index, nil
+	m.entry = index
+	m.receipts = nil
 	reply, err := replyTo(m.apply(b, body))
 	if err != nil {
 		return Reply{}, fmt.Errorf("applying entry %d, a %T: %w", index, body, err)
@@ -232,6 +234,7 @@ func (m *Machine) addProvince(code trust.Province) *province {
 	p := newProvince(code)
 	p.local = code == m.own
 	at, _ := slices.BinarySearchFunc(m.order, code, func(p *province, code trust.Province) int { return cmp.Compare(p.code, code) })
-	m.provinces[code], m.order = p, slices.Insert(m.order, at, p)
+	m.provinces[code] = p
+	m.order = slices.Insert(m.order, at, p)
 	return p
 }

@@ -162,7 +162,8 @@ func (r roster) relocate(c *Relocate) error {
 	if found, err := loadOptional(r.batch, store.MemberKey(c.ID), &m); err != nil || !found {
 		return err
 	}
-	m.Address, m.P2P = c.Address, cmp.Or(c.P2P, m.P2P)
+	m.Address = c.Address
+	m.P2P = cmp.Or(c.P2P, m.P2P)
 	r.batch.Set(store.MemberKey(c.ID), encode(m))
 	return nil
 }

@@ -131,7 +131,8 @@ func checkNational(last, d *national.Document, c *AcceptNational) error {
 func listsUnder(r store.Reader, provinces []*province, n *national.Document, found []NewFindings) (map[trust.Province]*storedList, error) {
 	changed := map[trust.Province]*storedList{}
 	for _, p := range provinces {
-		code, held := p.code, p.list
+		code := p.code
+		held := p.list
 		entry, listed := n.Province(code)
 		if !listed {
 			continue
@@ -184,7 +185,8 @@ func (p *province) setEntry(n *national.Document) {
 // startEpoch drops the old epoch's pending head, evidence and staged leaves, and rewinds the log to the state in entry. Batches
 // removed from this province's own log are appended again.
 func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Province) error {
-	p.epoch, p.heartbeats.lost = entry.Epoch, true
+	p.epoch = entry.Epoch
+	p.heartbeats.lost = true
 	if u := m.recovery.status; u != nil && p.local && u.Stuck {
 		m.recovery.set(b, registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, From: u.From})
 	}
@@ -215,7 +217,9 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 
 // dropUnaccepted drops the pending head, the current evidence and the staged leaves.
 func dropUnaccepted(b *store.Batch, p *province) (err error) {
-	p.pending, p.evidence, p.dirty = nil, nil, true
+	p.pending = nil
+	p.evidence = nil
+	p.dirty = true
 	b.Delete(store.PendingKey(p.code))
 	b.Delete(store.EvidenceKey(p.code))
 	for done := false; !done && err == nil; {

@@ -33,7 +33,8 @@ func StoreLeaf(p trust.Province, leaf statuslog.Leaf, raw []byte, s *statuslog.S
 	shift := len(raw) - len(s.Raw) // a leaf ends with its batch
 	v := make([]byte, 0, min(len(raw)+128, 2048))
 	for n, done := 0, 0; n < partsOf(s); n++ {
-		first, end := n*partEvents, min((n+1)*partEvents, len(s.Events))
+		first := n * partEvents
+		end := min((n+1)*partEvents, len(s.Events))
 		from, _ := s.EventSpan(first)
 		_, to := s.EventSpan(end - 1)
 		flags := byte(0)
@@ -41,7 +42,8 @@ func StoreLeaf(p trust.Province, leaf statuslog.Leaf, raw []byte, s *statuslog.S
 			flags |= partOperator
 		}
 		if end == len(s.Events) {
-			flags, to = flags|partLast, len(s.Raw)
+			flags = flags | partLast
+			to = len(s.Raw)
 		}
 		v = append(v[:0], flags, byte(end-first))
 		v = binary.BigEndian.AppendUint64(v, uint64(leaf.Recorded))
@@ -53,7 +55,8 @@ func StoreLeaf(p trust.Province, leaf statuslog.Leaf, raw []byte, s *statuslog.S
 			from, to := s.EventSpan(i)
 			v = binary.BigEndian.AppendUint16(v, uint16(to-from))
 		}
-		v, done = append(v, raw[done:shift+to]...), shift+to
+		v = append(v, raw[done:shift+to]...)
+		done = shift + to
 		put(store.PartKey(p, leaf.Position, uint8(n)), v)
 	}
 }
@@ -77,7 +80,8 @@ func (p *part) last() bool { return p.header[0]&partLast != 0 }
 
 // entry parses one event of the part. The result does not refer to the part.
 func (p *part) entry(ref statuslog.EventRef) (statuslog.Entry, error) {
-	before, at := int(ref.Index%partEvents), int(binary.BigEndian.Uint16(p.header[18:]))
+	before := int(ref.Index % partEvents)
+	at := int(binary.BigEndian.Uint16(p.header[18:]))
 	if 2*before >= len(p.lengths) {
 		return statuslog.Entry{}, errPart
 	}
@@ -133,10 +137,13 @@ func joinParts(r store.Reader, code trust.Province, from, to uint64, f func(raw 
 		if err != nil {
 			return err
 		}
-		raw, next = append(raw, p.piece...), next+1
+		raw = append(raw, p.piece...)
+		next = next + 1
 		if p.last() {
 			err = f(raw)
-			raw, next, from = raw[:0], 0, from+1
+			raw = raw[:0]
+			next = 0
+			from = from + 1
 		}
 		return err
 	})

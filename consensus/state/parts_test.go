@@ -31,7 +31,8 @@ func (r *replicas) revoke(subjects ...trust.Subject) *statuslog.SignedBatch {
 	events := make([]statuslog.Event, len(subjects))
 	for i, s := range subjects {
 		events[i] = consensustest.Revoked("")
-		events[i].Subject, events[i].Reason = s, strings.Repeat("r", i%(statuslog.MaxReasonBytes+1))
+		events[i].Subject = s
+		events[i].Reason = strings.Repeat("r", i%(statuslog.MaxReasonBytes+1))
 		events[i].Effective -= trust.Time(i) // a batch may repeat a subject only with another time
 	}
 	signed := r.world.Provinces[consensustest.Own].Batch(r.all[0].View().Provinces[consensustest.Own].Log.End+1, events...)
@@ -228,7 +229,9 @@ func TestSurveyAgreesWithLookUps(t *testing.T) {
 	v, held := r.read()
 	p := *held
 	p.NotCounting = registry.Uncounted{{Position: p.Log.End - 1, Why: string(statuslog.NotVerified)}}
-	survey, steps, seen := NewCredentialScan(&p), 0, map[trust.Subject]bool{}
+	survey := NewCredentialScan(&p)
+	steps := 0
+	seen := map[trust.Subject]bool{}
 	pay := func(_, _ int) error {
 		steps++
 		return []error{errEnough, nil}[steps%2]

@@ -22,7 +22,8 @@ type Piece struct {
 
 // Pieces splits an encoded command.
 func Pieces(command []byte) []*Piece {
-	of, count := Digest(sha256.Sum256(command)), (len(command)+PieceBytes-1)/PieceBytes
+	of := Digest(sha256.Sum256(command))
+	count := (len(command) + PieceBytes - 1) / PieceBytes
 	all := make([]*Piece, count)
 	for i := range all {
 		data := command[i*PieceBytes : min(len(command), (i+1)*PieceBytes)]

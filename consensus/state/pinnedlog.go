@@ -32,7 +32,8 @@ func (p *province) missingLog() *national.LogState {
 // approach prepares the own log for an epoch that starts at want. Leaves after the last head may or may not be the pinned ones, whether
 // they are in the log or were saved as unpublished. They stay in the log only if they lead to want.
 func (p *province) approach(b *store.Batch, want national.LogState) error {
-	l, published := &p.log, p.log.tree.Size()
+	l := &p.log
+	published := p.log.tree.Size()
 	if p.head != nil {
 		published = min(published, p.head.Log.Size)
 	}

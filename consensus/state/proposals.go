@@ -168,7 +168,8 @@ func decideProposal(_ *Machine, b *store.Batch, c *DecideProposal) error {
 	case to == ProposalApproved && (c.Officer.Is(p.Proposer) || c.Officer.Name == "" || c.Officer.Machine):
 		return trust.Refuse(SameOfficer, "an officer other than the proposer must approve")
 	}
-	p.Decider, p.Decided = c.Officer.Name, c.Now
+	p.Decider = c.Officer.Name
+	p.Decided = c.Now
 	p.moveTo(b, c.Authority, c.Status)
 	return nil
 }

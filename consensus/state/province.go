@@ -104,7 +104,10 @@ func (p *province) save(b *store.Batch) {
 
 // load fills a new province from its record and the database. n is the national list in force.
 func (p *province) load(v *store.View, r *record, n *national.Document) (err error) {
-	p.epoch, p.shrunk, p.lastComplete, p.keyDropped = r.Epoch, r.Shrunk, r.LastComplete, r.KeyDropped
+	p.epoch = r.Epoch
+	p.shrunk = r.Shrunk
+	p.lastComplete = r.LastComplete
+	p.keyDropped = r.KeyDropped
 	p.log = statusLog{
 		code:       p.code,
 		end:        r.End,
@@ -143,7 +146,8 @@ func (p *province) loadList(v *store.View, digest trust.Digest, n *national.Docu
 	if raw == nil || facts == nil || facts.Summary.Digest != digest || n == nil {
 		return fmt.Errorf("the database lacks trust list %s or its facts", digest.Short())
 	}
-	p.list, p.log.leafCount.facts = newStoredList(raw, facts, n.Roots), facts
+	p.list = newStoredList(raw, facts, n.Roots)
+	p.log.leafCount.facts = facts
 	return nil
 }
 

@@ -149,7 +149,8 @@ func (m *Machine) startRecovery(b *store.Batch, c *StartRecovery) error {
 		return nil
 	}
 	if u := *m.recovery.status; !u.Stuck && (u.Problem != c.Problem || c.Stuck) {
-		u.Problem, u.Stuck = c.Problem, c.Stuck
+		u.Problem = c.Problem
+		u.Stuck = c.Stuck
 		m.recovery.set(b, u)
 	}
 	if p := m.provinces[m.own]; p != nil && p.entry != nil {
@@ -269,7 +270,8 @@ func (p *province) raiseMinHead(b *store.Batch, h *head.Document) error {
 	if held || (p.minHead != nil && p.minHead.Epoch == h.Epoch && p.minHead.Sequence >= h.Sequence) {
 		return nil
 	}
-	p.minHead, p.dirty = h, true
+	p.minHead = h
+	p.dirty = true
 	b.Set(store.MinHeadKey(p.code), h.Raw)
 	return nil
 }

@@ -67,7 +67,8 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 	r.publish(nil, consensustest.Start)
 	for i := range batches {
 		e := consensustest.Revoked(fmt.Sprint("lifted ", i/2))
-		e.Status, e.Effective = []statuslog.Status{statuslog.StatusSuspended, statuslog.StatusValid}[i%2], e.Effective+trust.Time(i%2)
+		e.Status = []statuslog.Status{statuslog.StatusSuspended, statuslog.StatusValid}[i%2]
+		e.Effective = e.Effective + trust.Time(i%2)
 		r.apply(&AppendBatches{Now: consensustest.Start, Batches: [][]byte{p.Batch(uint64(i+1), e)}})
 	}
 	r.apply(&AppendBatches{Now: consensustest.Start, Batches: [][]byte{p.Batch(uint64(batches+1), consensustest.Revoked("stays"))}})
@@ -80,7 +81,8 @@ func (r *replicas) basis() Basis { return Basis{National: r.world.Chain[0].Diges
 func (r *replicas) publish(change func(*list.List), now trust.Time) {
 	r.t.Helper()
 	held := r.all[0].View().Provinces[consensustest.Own]
-	basis, national := r.basis(), r.world.National()
+	basis := r.basis()
+	national := r.world.National()
 	basis.Size = held.Log.Size
 	doc := r.world.Provinces[consensustest.Own].NextList(change)
 	entry, _ := national.Province(consensustest.Own)

@@ -39,7 +39,9 @@ func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*Trunca
 	if len(events) > MaxReportedEvents {
 		return nil, trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d", len(events), MaxReportedEvents)
 	}
-	r, sum, size := &TruncationReport{code: code, events: events}, sha256.New(), 0
+	r := &TruncationReport{code: code, events: events}
+	sum := sha256.New()
+	size := 0
 	for i := range events {
 		_, value := truncatedRow(code, &events[i], false)
 		if len(value) > maxReportedRow || !couldBeTruncated(code, value) {

@@ -63,7 +63,8 @@ func (l *statusLog) stage(b *store.Batch, c *StageLeaves, notBefore, until trust
 	case l.stagedList != c.List:
 		l.stagedList = trust.Digest{}
 	}
-	l.staged, l.stagedEnd = longer, end
+	l.staged = longer
+	l.stagedEnd = end
 	return nil
 }
 
@@ -129,7 +130,9 @@ func (l *statusLog) trimStaged(b *store.Batch, size uint64) (done bool, err erro
 	l.db().dropNodes(b, from, to)
 	l.dirty = true
 	if from == l.tree.Size() {
-		l.staged, l.stagedEnd, l.stagedList = nil, logEnd{}, trust.Digest{}
+		l.staged = nil
+		l.stagedEnd = logEnd{}
+		l.stagedList = trust.Digest{}
 		return true, nil
 	}
 	l.staged, l.stagedEnd, err = l.db().prefix(b, from)

@@ -55,7 +55,8 @@ func eachGroup(v store.Reader, code trust.Province, kind statuslog.Kind, from tr
 	lower, upper := store.EventKeys(code, uint8(kind), from)
 	err := v.Scan(lower, upper, func(key, _ []byte) (err error) {
 		if len(keys) > 0 && store.EventGroup(key) != store.EventGroup(keys[0]) {
-			err, keys = f(keys), keys[:0]
+			err = f(keys)
+			keys = keys[:0]
 		}
 		keys = append(keys, bytes.Clone(key))
 		return err

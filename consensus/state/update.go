@@ -146,7 +146,8 @@ func (l *statusLog) pinnedLeaves(b *store.Batch, c *AcceptUpdate, h *head.Docume
 		if done, err := l.dropStaged(b); err != nil || !done {
 			return nil, cmp.Or(err, errStale)
 		}
-		base, end = l.tree, l.end
+		base = l.tree
+		end = l.end
 	}
 	if c.From > base.Size() {
 		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d", l.code, c.From, base.Size())
@@ -200,9 +201,12 @@ func (l *statusLog) extend(b *store.Batch, tail *tail, unverified []uint64) {
 	for _, n := range tail.nodes {
 		l.db().putNodes(b)(n)
 	}
-	l.tree, l.end = tail.tree, tail.end
+	l.tree = tail.tree
+	l.end = tail.end
 	l.diverged = false // a recovered log is the one that peers have
 	if !tail.stays {
-		l.staged, l.stagedEnd, l.stagedList = nil, logEnd{}, trust.Digest{}
+		l.staged = nil
+		l.stagedEnd = logEnd{}
+		l.stagedList = trust.Digest{}
 	}
 }

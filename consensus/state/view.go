@@ -45,12 +45,18 @@ func (p *province) view(before *registry.Province) *registry.Province {
 		q = *before
 	}
 	state := p.log.state()
-	q.Code, q.Entry, q.Head = p.code, p.entry, p.head
-	q.List, q.ListKeysRevoked = nil, false
+	q.Code = p.code
+	q.Entry = p.entry
+	q.Head = p.head
+	q.List = nil
+	q.ListKeysRevoked = false
 	if p.list != nil {
-		q.List, q.ListKeysRevoked = p.list.Indexed, p.list.ListKeysRevoked
+		q.List = p.list.Indexed
+		q.ListKeysRevoked = p.list.ListKeysRevoked
 	}
-	q.Local, q.OwnHeartbeats, q.LastBatches = p.local, p.heartbeats.times, nil
+	q.Local = p.local
+	q.OwnHeartbeats = p.heartbeats.times
+	q.LastBatches = nil
 	if p.local {
 		q.LastBatches = p.log.leafCount.lastNumbers()
 	}
@@ -59,9 +65,14 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	if p.log.staged != nil {
 		q.Staged = registry.LogInfo{Size: p.log.staged.Size(), Root: p.log.staged.Root()}
 	}
-	q.Equivocation, q.NotCounting, q.Truncated = p.evidence, p.log.leafCount.notCounting, p.log.truncated
+	q.Equivocation = p.evidence
+	q.NotCounting = p.log.leafCount.notCounting
+	q.Truncated = p.log.truncated
 	q.MissingLog = p.missingLog()
-	q.Diverged, q.Shrunk, q.KeyDropped, q.HeadEntry = p.log.diverged && q.MissingLog == nil, p.shrunk, p.keyDropped, p.headEntry
+	q.Diverged = p.log.diverged && q.MissingLog == nil
+	q.Shrunk = p.shrunk
+	q.KeyDropped = p.keyDropped
+	q.HeadEntry = p.headEntry
 	q.BelowMinHead = p.minHead != nil && p.minHead.Epoch == p.epoch && (p.head == nil || p.head.Epoch != p.epoch || p.head.Sequence < p.minHead.Sequence)
 	return &q
 }

@@ -222,9 +222,11 @@ func (p *CallPort) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 	w.Header().Set("Content-Type", "application/cbor")
 	if refusal, refused := trust.AsRefusal(err); refused {
 		w.Header().Set(refusalHeader, string(refusal.Code))
-		status, response = http.StatusUnprocessableEntity, []byte(refusal.Detail)
+		status = http.StatusUnprocessableEntity
+		response = []byte(refusal.Detail)
 	} else if err != nil {
-		status, response = http.StatusInternalServerError, []byte(err.Error())
+		status = http.StatusInternalServerError
+		response = []byte(err.Error())
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(callTimeout))
 	w.WriteHeader(status)

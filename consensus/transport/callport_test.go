@@ -235,7 +235,8 @@ func codeOf(err error) trust.RefusalCode {
 
 func TestRemovedNodeIsNotServed(t *testing.T) {
 	var table Table
-	served, removed := 0, ""
+	served := 0
+	removed := ""
 	Handle(&table, "count", func(context.Context, string, Nothing) (int, error) {
 		served++
 		return served, nil

@@ -21,7 +21,8 @@ func TestExchange(t *testing.T) {
 		"a rejection":        {64, 4, 6, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			q, last := &raft.AppendEntriesRequest{LeaderCommitIndex: 99}, uint64(0)
+			q := &raft.AppendEntriesRequest{LeaderCommitIndex: 99}
+			last := uint64(0)
 			for i := range c.entries {
 				q.Entries = append(q.Entries, &raft.Log{Index: i + 1, Term: 2 * (i + 1), Data: data})
 			}

@@ -86,7 +86,8 @@ func (m *mutual) Accept() (net.Conn, error) {
 	}
 	a := &accepted{from: m}
 	a.SecureConn = m.server(raw, func(id string) error {
-		a.id, a.checked = id, time.Now()
+		a.id = id
+		a.checked = time.Now()
 		if m.removed != nil && m.removed(id) {
 			return nil
 		}

@@ -18,7 +18,10 @@ import (
 	"github.com/hutong-project/hutong/consensus/consensustest"
 )
 
-const own, foreign = consensustest.Own, consensustest.Foreign
+const (
+	own     = consensustest.Own
+	foreign = consensustest.Foreign
+)
 
 // end opens one end of the traffic of a node, and closes it with the test.
 func end(t testing.TB, c Credentials, members *[]raft.Server) *mutual {
@@ -61,7 +64,8 @@ func talk(t testing.TB, from, to *mutual) (dialled, accepted error) {
 
 // No data passes unless both ends have valid member certificates.
 func TestMutualRefuses(t *testing.T) {
-	ca, other := consensustest.NewCA(), consensustest.NewCA()
+	ca := consensustest.NewCA()
+	other := consensustest.NewCA()
 	named := func(uris ...*url.URL) func(*x509.Certificate) {
 		return func(c *x509.Certificate) { c.URIs = uris }
 	}
@@ -86,7 +90,8 @@ func TestMutualRefuses(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var members []raft.Server
-			good, bad := end(t, ca.Issue(NodeURI(own, "n1"), nil), &members), end(t, test.bad, &members)
+			good := end(t, ca.Issue(NodeURI(own, "n1"), nil), &members)
+			bad := end(t, test.bad, &members)
 			members = []raft.Server{
 				{ID: "n1", Address: raft.ServerAddress(good.Listener.Addr().String())},
 				{ID: "n2", Address: raft.ServerAddress(bad.Listener.Addr().String())},
@@ -110,13 +115,16 @@ func TestMutualRefuses(t *testing.T) {
 func TestMutualRefusesAnotherMember(t *testing.T) {
 	ca := consensustest.NewCA()
 	var members []raft.Server
-	n1, n2, n3 := end(t, ca.Issue(NodeURI(own, "n1"), nil), &members), end(t, ca.Issue(NodeURI(own, "n2"), nil), &members), end(t, ca.Issue(NodeURI(own, "n3"), nil), &members)
+	n1 := end(t, ca.Issue(NodeURI(own, "n1"), nil), &members)
+	n2 := end(t, ca.Issue(NodeURI(own, "n2"), nil), &members)
+	n3 := end(t, ca.Issue(NodeURI(own, "n3"), nil), &members)
 	at := func(m *mutual) raft.ServerAddress { return raft.ServerAddress(m.Listener.Addr().String()) }
 	members = []raft.Server{{ID: "n1", Address: at(n1)}, {ID: "n2", Address: at(n2)}, {ID: "n3", Address: at(n3)}}
 	if dialled, accepted := talk(t, n1, n2); dialled != nil || accepted != nil {
 		t.Errorf("talk(n1, n2) = %v, %v, want no error", dialled, accepted)
 	}
-	members[1].Address, members[2].Address = at(n3), at(n2)
+	members[1].Address = at(n3)
+	members[2].Address = at(n2)
 	if err, _ := talk(t, n1, n2); !errors.Is(err, ErrWrongPeer) || !strings.Contains(err.Error(), "want n3") {
 		t.Errorf("Dial(the address of n3, where n2 is) = %v, want ErrWrongPeer that names n3", err)
 	}
@@ -135,7 +143,8 @@ func TestMutualEndsWithTheMembership(t *testing.T) {
 	ca := consensustest.NewCA()
 	var mu sync.Mutex
 	var members []raft.Server
-	n1, n2 := end(t, ca.Issue(NodeURI(own, "n1"), nil), &members), end(t, ca.Issue(NodeURI(own, "n2"), nil), &members)
+	n1 := end(t, ca.Issue(NodeURI(own, "n1"), nil), &members)
+	n2 := end(t, ca.Issue(NodeURI(own, "n2"), nil), &members)
 	members = []raft.Server{{ID: "n1", Address: raft.ServerAddress(n1.Listener.Addr().String())}, {ID: "n2"}}
 	n1.members = func() []raft.Server {
 		mu.Lock()
@@ -209,10 +218,13 @@ func TestMutualRefusesPlainClients(t *testing.T) {
 
 // A renewed certificate is shown with the next connection; the CA can be replaced, too.
 func TestMutualTakesUpNewCertificates(t *testing.T) {
-	ca, next := consensustest.NewCA(), consensustest.NewCA()
+	ca := consensustest.NewCA()
+	next := consensustest.NewCA()
 	var members []raft.Server
-	first, second := ca.Issue(NodeURI(own, "n1"), nil), ca.Issue(NodeURI(own, "n2"), nil)
-	n1, n2 := end(t, first, &members), end(t, second, &members)
+	first := ca.Issue(NodeURI(own, "n1"), nil)
+	second := ca.Issue(NodeURI(own, "n2"), nil)
+	n1 := end(t, first, &members)
+	n2 := end(t, second, &members)
 	members = []raft.Server{
 		{ID: "n1", Address: raft.ServerAddress(n1.Listener.Addr().String())},
 		{ID: "n2", Address: raft.ServerAddress(n2.Listener.Addr().String())},

@@ -45,7 +45,9 @@ func (t Traffic) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.
 
 // exchange sends q in parts until one fails, and shortens q to the entries that it sent.
 func exchange(q *raft.AppendEntriesRequest, send func(*raft.AppendEntriesRequest) (accepted bool, err error)) error {
-	part, sent, start := *q, 0, time.Now()
+	part := *q
+	sent := 0
+	start := time.Now()
 	for {
 		part.Entries = fitting(q.Entries[sent:])
 		sent += len(part.Entries)
@@ -55,7 +57,8 @@ func exchange(q *raft.AppendEntriesRequest, send func(*raft.AppendEntriesRequest
 			q.Entries = q.Entries[:sent]
 			return err
 		}
-		part.PrevLogEntry, part.PrevLogTerm = q.Entries[sent-1].Index, q.Entries[sent-1].Term
+		part.PrevLogEntry = q.Entries[sent-1].Index
+		part.PrevLogTerm = q.Entries[sent-1].Term
 	}
 }
 

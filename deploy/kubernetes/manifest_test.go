@@ -23,7 +23,10 @@ import (
 )
 
 // The module is only downloaded, for its api/openapi-spec.
-const schemaModule, schemaSum = "k8s.io/kubernetes@v1.34.1", "h1:F3p8dtpv+i8zQoebZeK5zBqM1g9x1aIdnA5vthvcuUk="
+const (
+	schemaModule = "k8s.io/kubernetes@v1.34.1"
+	schemaSum    = "h1:F3p8dtpv+i8zQoebZeK5zBqM1g9x1aIdnA5vthvcuUk="
+)
 
 var (
 	hosts           = []string{"a.example", "b.example", "c.example"} // of the Services hutong-N
@@ -118,7 +121,8 @@ func TestKubernetes(t *testing.T) {
 	})
 	t.Run("the Secrets are the bundles", func(t *testing.T) {
 		for i, name := range []string{"node-1", "node-2", "node-3", "pudong"} {
-			dir, files := t.TempDir(), map[string][]byte{}
+			dir := t.TempDir()
+			files := map[string][]byte{}
 			run(t, "tar", "-xf", "shanghai/"+name+".tar", "-C", dir)
 			for _, f := range trusttest.Must(os.ReadDir(dir)) {
 				files[f.Name()] = trusttest.Must(os.ReadFile(filepath.Join(dir, f.Name())))
@@ -136,7 +140,8 @@ func TestKubernetes(t *testing.T) {
 			}
 		}
 		decode(t, string(trusttest.Must(os.ReadFile(deploy+"/compose/compose.yaml"))), &compose)
-		want, got := compose.Services["shanghai-1"], set.Spec.Template.Spec.Containers[0]
+		want := compose.Services["shanghai-1"]
+		got := set.Spec.Template.Spec.Containers[0]
 		if strings.Replace(strings.Join(got.Args, " "), "/$(POD)", "", 1) != strings.Join(want.Command, " ") || !reflect.DeepEqual(got.ReadinessProbe.Exec.Command, want.Healthcheck.Test[1:]) {
 			t.Errorf("the pod runs %+v, Compose runs %+v", got, want)
 		}
@@ -165,7 +170,8 @@ func schemas(t *testing.T) func(document string) error {
 			s.AdditionalProperties = &jsonschema.Schema{Not: &jsonschema.Schema{}}
 		}
 		if s.Format == "int-or-string" {
-			s.Type, s.Types = "", []string{"integer", "string"}
+			s.Type = ""
+			s.Types = []string{"integer", "string"}
 		}
 	}
 	return func(document string) error {

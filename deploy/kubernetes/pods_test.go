@@ -53,8 +53,10 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	if os.Geteuid() != 0 || exec.Command("docker", "version").Run() != nil {
 		tier.Lacks(t, "root and a Docker engine")
 	}
-	spec, id := set.Spec.Template.Spec, "hutong-pods-"+strings.ToLower(rand.Text()[:8])
-	container, pods := spec.Containers[0], []string{"hutong-0", "hutong-1", "hutong-2"}
+	spec := set.Spec.Template.Spec
+	id := "hutong-pods-" + strings.ToLower(rand.Text()[:8])
+	container := spec.Containers[0]
+	pods := []string{"hutong-0", "hutong-1", "hutong-2"}
 	must(t, os.MkdirAll("image/data", 0o755))
 	run(t, "install", binary, "image/hutong")
 	run(t, "docker", "build", "-q", "-t", id, "-f", dockerfile, "image")
@@ -105,7 +107,8 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 func testMirror(t *testing.T, id string, secrets []secret) {
 	var deployment workload
 	decode(t, mirrorDocuments[0], &deployment)
-	spec, name := deployment.Spec.Template.Spec, id+"mirror"
+	spec := deployment.Spec.Template.Spec
+	name := id + "mirror"
 	container := spec.Containers[0]
 	t.Cleanup(func() { remove(t, name) })
 	run(t, "docker", slices.Concat([]string{"run", "-d", "--name", name, "--network", id}, spec.flags(t, "mirror", secrets), []string{id}, container.Args)...)
@@ -134,7 +137,8 @@ func remove(t *testing.T, name string) {
 
 // volume returns a pod's directory for a Secret or a claim, with the owners, modes and links that a kubelet sets.
 func (s podSpec) volume(t *testing.T, pod, name string, secrets []secret) string {
-	dir, group := trusttest.Must(filepath.Abs(filepath.Join(pod, name))), s.SecurityContext.FSGroup
+	dir := trusttest.Must(filepath.Abs(filepath.Join(pod, name)))
+	group := s.SecurityContext.FSGroup
 	must(t, errors.Join(os.MkdirAll(dir, 0o700), os.Chown(dir, 0, group), os.Chmod(dir, 0o775|fs.ModeSetgid)))
 	for _, v := range s.Volumes {
 		if v.Name != name || v.Secret.SecretName == "" {

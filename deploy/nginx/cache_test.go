@@ -23,7 +23,8 @@ var sentFile = regexp.MustCompile(`(?m) GET \S*/v1/files/(\S+\.\w+) 200 \d+ \S+ 
 
 func TestMirrorsShareTheCache(t *testing.T) {
 	const mirrors = 3
-	f, ctx := startNodes(t, 1, config.Rate{}), t.Context()
+	f := startNodes(t, 1, config.Rate{})
+	ctx := t.Context()
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -31,7 +32,8 @@ func TestMirrorsShareTheCache(t *testing.T) {
 		}
 	}
 	check(errors.Join(f.PublishAll(ctx), f.WaitLists(ctx, f.Nodes()[0])))
-	police, nginx := f.Provinces["310000"].Authorities[0], startNginx(t, f, "/hutong")
+	police := f.Provinces["310000"].Authorities[0]
+	nginx := startNginx(t, f, "/hutong")
 	var all []*nodetest.Node
 	for i := range mirrors {
 		m := trusttest.Must(f.StartMirror(fmt.Sprint("mirror-", i), func(m *nodetest.Node) { m.Config.Mirror.CA = nginx.Certificate }, nginx.URL))
@@ -51,7 +53,9 @@ func TestMirrorsShareTheCache(t *testing.T) {
 	}
 
 	log := string(trusttest.Must(os.ReadFile(nginx.AccessLog)))
-	fromNode, fromCache, document := map[string]int{}, map[string]int{}, ""
+	fromNode := map[string]int{}
+	fromCache := map[string]int{}
+	document := ""
 	for _, line := range sentFile.FindAllStringSubmatch(log, -1) {
 		name := line[1]
 		if line[2] == "-" {

@@ -42,8 +42,9 @@ import (
 
 // The addresses of clients. nginx itself connects from 127.0.0.1.
 const (
-	workstation, otherWorkstation = "127.0.0.2", "127.0.0.3"
-	stranger                      = "127.0.0.9"
+	workstation      = "127.0.0.2"
+	otherWorkstation = "127.0.0.3"
+	stranger         = "127.0.0.9"
 )
 
 func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation {
@@ -55,7 +56,9 @@ func startNodes(t *testing.T, nodes int, rate config.Rate) *nodetest.Federation 
 			Nodes:       nodes,
 			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
 			Configure: func(c *config.Config) {
-				c.API.TrustedProxies, c.API.Allow, c.API.Rate = []string{"127.0.0.1/32"}, []string{"127.0.0.0/30"}, rate
+				c.API.TrustedProxies = []string{"127.0.0.1/32"}
+				c.API.Allow = []string{"127.0.0.0/30"}
+				c.API.Rate = rate
 				c.API.Followers = &[]string{"127.0.0.1/32"}
 			},
 		}},
@@ -126,7 +129,8 @@ func photo(text string) string {
 func wantValid(t *testing.T, responses io.ReadCloser, lines int) {
 	t.Helper()
 	defer responses.Close()
-	scan, n := bufio.NewScanner(responses), 0
+	scan := bufio.NewScanner(responses)
+	n := 0
 	for scan.Scan() {
 		n++
 		if !strings.HasPrefix(scan.Text(), fmt.Sprintf(`{"line":%d,"verdict":{"result":"valid"`, n)) {
@@ -162,7 +166,8 @@ func TestBehindNginx(t *testing.T) {
 		}
 	}
 
-	root, below := startNginx(t, f, ""), startNginx(t, f, "/hutong")
+	root := startNginx(t, f, "")
+	below := startNginx(t, f, "/hutong")
 	for name, nginx := range map[string]front{"root": root, "path": below} {
 		c := nginx.client()
 		t.Run(name+"/photo", func(t *testing.T) {
@@ -212,7 +217,8 @@ func TestBehindNginx(t *testing.T) {
 	}
 
 	t.Run("slow uploads", func(t *testing.T) {
-		file, lines := photo(code), new(sync.WaitGroup)
+		file := photo(code)
+		lines := new(sync.WaitGroup)
 		over := func(kbits int) *client.Client {
 			line := root.from(workstation)
 			transport := line.Transport.(*http.Transport)
@@ -240,7 +246,8 @@ func TestBehindNginx(t *testing.T) {
 	})
 	t.Run("batch of the command line", func(t *testing.T) {
 		cmd := exec.Command(tier.Program(t), "verify", "--batch", "-", "--node", below.URL, "--cacert", below.Certificate)
-		cmd.Stdin, cmd.Env = strings.NewReader(batch), append(os.Environ(), "HUTONG_LANG=en")
+		cmd.Stdin = strings.NewReader(batch)
+		cmd.Env = append(os.Environ(), "HUTONG_LANG=en")
 		out, err := cmd.CombinedOutput()
 		if err != nil || !strings.HasPrefix(string(out), "30000 lines: 30000 valid,") {
 			t.Errorf("hutong verify --batch: %v\n%.500s", err, out)
@@ -282,7 +289,8 @@ func TestBehindNginx(t *testing.T) {
 func TestRateLimitBehindNginx(t *testing.T) {
 	const burst = 200 // the start of the nodes uses that of 127.0.0.1
 	nginx := startNginx(t, startNodes(t, 2, config.Rate{PerSecond: 0.0001, Burst: burst}), "/hutong")
-	c, served := nginx.from(workstation), 0
+	c := nginx.from(workstation)
+	served := 0
 	for i := range burst + 10 {
 		req := trusttest.Must(http.NewRequest(http.MethodHead, nginx.URL+"/v1/node", nil))
 		req.Header.Set("X-Forwarded-For", fmt.Sprintf("127.0.0.%d", i%4))

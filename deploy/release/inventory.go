@@ -118,7 +118,8 @@ func linkedPackages(binary, goVersion string) ([]goPackage, error) {
 	if err != nil {
 		return nil, err
 	}
-	recorded, listed := map[string]string{standardLibrary: info.GoVersion}, map[string]string{standardLibrary: goVersion}
+	recorded := map[string]string{standardLibrary: info.GoVersion}
+	listed := map[string]string{standardLibrary: goVersion}
 	for _, m := range info.Deps {
 		recorded[m.Path] = m.Version
 	}
@@ -153,7 +154,8 @@ func listPackages(env []string, args ...string) (packages []goPackage, err error
 
 func goCommand(env []string, args ...string) ([]byte, error) {
 	cmd := exec.Command("go", args...)
-	cmd.Env, cmd.Stderr = append(os.Environ(), env...), os.Stderr
+	cmd.Env = append(os.Environ(), env...)
+	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("running go %s: %w", args[0], err)

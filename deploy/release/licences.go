@@ -108,7 +108,8 @@ func readTerms(source fs.FS, module string, packages []string) (terms, error) {
 
 // termFiles returns the sorted paths of the files that readTerms reads.
 func termFiles(source fs.FS, module string, packages []string) ([]string, error) {
-	dirs, names := map[string]bool{".": true}, map[string]bool{}
+	dirs := map[string]bool{".": true}
+	names := map[string]bool{}
 	for _, dir := range packages {
 		if name, ok := misplaced[path.Join(module, dir)]; ok {
 			names[name] = true

@@ -20,7 +20,10 @@ func (b build) packages() error {
 }
 
 func (b build) pack(format nfpm.Packager, units string, depends ...string) error {
-	const scripts, doc = "deploy/release/scripts/", "/usr/share/doc/hutong/"
+	const (
+		scripts = "deploy/release/scripts/"
+		doc     = "/usr/share/doc/hutong/"
+	)
 	var licences []string
 	for _, p := range b.parts {
 		licences = append(licences, p.licences...)
@@ -39,7 +42,9 @@ func (b build) pack(format nfpm.Packager, units string, depends ...string) error
 	}
 	info.Depends = depends
 	info.RPM.BuildHost = "hutong"
-	info.RPM.Compression, info.Deb.Compression = "gzip", "gzip" // every rpm and dpkg reads it
+	// every rpm and dpkg reads it
+	info.RPM.Compression = "gzip"
+	info.Deb.Compression = "gzip"
 	info.Scripts = nfpm.Scripts{
 		PreInstall:  scripts + "preinstall",
 		PostInstall: scripts + "postinstall",

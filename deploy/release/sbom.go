@@ -41,10 +41,12 @@ func (b build) sbom(w io.Writer) error {
 		components = append(components, component)
 		dependencies = append(dependencies, cdx.Dependency{Ref: component.BOMRef, Dependencies: &imported})
 	}
-	program, libraries := components[0], components[1:]
+	program := components[0]
+	libraries := components[1:]
 	program.Type = cdx.ComponentTypeApplication
 	list := cdx.NewBOM()
 	list.Metadata = &cdx.Metadata{Timestamp: b.time.Format(time.RFC3339), Component: &program}
-	list.Components, list.Dependencies = &libraries, &dependencies
+	list.Components = &libraries
+	list.Dependencies = &dependencies
 	return cdx.NewBOMEncoder(w, cdx.BOMFileFormatJSON).SetPretty(true).Encode(list)
 }

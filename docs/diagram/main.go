@@ -39,7 +39,8 @@ func main() {
 		log.Fatal(err)
 	}
 	dot := exec.Command("dot", "-Tsvg", "-o", image)
-	dot.Stdin, dot.Stderr = strings.NewReader(g.dot()), os.Stderr
+	dot.Stdin = strings.NewReader(g.dot())
+	dot.Stderr = os.Stderr
 	if err := dot.Run(); err != nil {
 		log.Fatalf("running Graphviz: %v", err)
 	}
@@ -106,9 +107,12 @@ func (g graph) dot() string {
 	b.WriteString("digraph groups { ranksep=0.25; nodesep=0.4; edge [arrowsize=0.7]\nnode [shape=plain, fontname=Helvetica, fontsize=11]\n")
 	for _, name := range slices.Sorted(maps.Keys(g)) {
 		const cell = `<td bgcolor="white">`
-		groups, between, columns := g[name].groups, "</td>"+cell, max(len(g[name].groups), 1)
+		groups := g[name].groups
+		between := "</td>" + cell
+		columns := max(len(g[name].groups), 1)
 		if name == "node" {
-			between, columns = "</td></tr><tr>"+cell, 1
+			between = "</td></tr><tr>" + cell
+			columns = 1
 		}
 		fmt.Fprintf(&b, `%q [label=<<table bgcolor=%q color="#999999" cellborder="0" cellspacing="3" cellpadding="3"><tr><td colspan="%d"><b>%s</b></td></tr>`,
 			name, colours[name], columns, name)

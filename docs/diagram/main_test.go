@@ -29,7 +29,8 @@ func TestImageShowsTheImports(t *testing.T) {
 	if err := xml.Unmarshal(data, &svg); err != nil {
 		t.Fatal(err)
 	}
-	got, want := map[string]string{}, map[string]string{}
+	got := map[string]string{}
+	want := map[string]string{}
 	for _, part := range svg.Parts {
 		got[part.Title] = strings.Join(part.Texts, " ")
 	}

@@ -50,7 +50,8 @@ func newConnLimiter(rejected func(reason string)) *connLimiter {
 func (l *connLimiter) resize(peers int, known map[netip.Addr]int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.peers, l.known = max(peers, minPeers), known
+	l.peers = max(peers, minPeers)
+	l.known = known
 }
 
 // maxPending returns the limit on all pending connections.

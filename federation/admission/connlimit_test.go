@@ -125,7 +125,8 @@ func TestFloodLeavesRoom(t *testing.T) {
 func TestFloodFromAListedAddress(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	d := newConnLimiter(rejections{}.count)
-	bad, good := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
+	bad := netip.MustParseAddr("10.0.0.1")
+	good := netip.MustParseAddr("10.0.0.2")
 	d.resize(20, map[netip.Addr]int{bad: 1, good: 1})
 	held := 0
 	for range 1000 {

@@ -10,7 +10,8 @@ import (
 )
 
 func TestGate(t *testing.T) {
-	listed, addr := peer.ID("listed"), multiaddr.StringCast("/ip4/10.0.0.2/tcp/1")
+	listed := peer.ID("listed")
+	addr := multiaddr.StringCast("/ip4/10.0.0.2/tcp/1")
 	refused := 0
 	g := NewGater(nil, func(string) { refused++ })
 	if g.InterceptSecured(network.DirOutbound, listed, nil) {

@@ -17,7 +17,8 @@ func TestViaReplacesListedAddresses(t *testing.T) {
 	}}}}
 	port := netip.MustParseAddrPort
 	a := Via{"Node.example:7201": port("127.0.0.1:1"), "[2001:db8:0::1]:7201": port("[::1]:2"), "10.0.0.1:7201": port("127.0.0.1:3")}.Apply(listed)
-	got, want := fmt.Sprint(a.Peers["p"].Addrs), "[/ip4/127.0.0.1/tcp/1 /ip6/::1/tcp/2 /ip4/10.0.0.1/tcp/7202]"
+	got := fmt.Sprint(a.Peers["p"].Addrs)
+	want := "[/ip4/127.0.0.1/tcp/1 /ip6/::1/tcp/2 /ip4/10.0.0.1/tcp/7202]"
 	if got != want {
 		t.Errorf("Apply() = %s, want %s", got, want)
 	}
@@ -27,7 +28,8 @@ func TestViaReplacesListedAddresses(t *testing.T) {
 }
 
 func TestGatewayIsBounded(t *testing.T) {
-	counts, now := rejections{}, time.Unix(1e9, 0)
+	counts := rejections{}
+	now := time.Unix(1e9, 0)
 	l := newConnLimiter(counts.count)
 	for range 1000 {
 		l.enterGateway(now)

@@ -28,7 +28,8 @@ func TestBackoffKeepsItsBounds(t *testing.T) {
 		pauses := Backoff(first, 5*time.Second)
 		for range 1000 {
 			for i, n := range seconds {
-				got, most := pauses.NextBackOff(), n*time.Second
+				got := pauses.NextBackOff()
+				most := n * time.Second
 				if got > most || got <= most*3/4 {
 					t.Fatalf("pause %d of Backoff(%v, 5s) = %v, want the last quarter of %v", i, first, got, most)
 				}

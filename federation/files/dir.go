@@ -190,7 +190,8 @@ func (d *Directory) note(file string, now time.Time) {
 		return
 	}
 	f := &listed{file: file, name: n.String(), arrived: now, seen: d.lists, pending: n.Kind == delta.KindBase}
-	d.files[file], d.copies[f.name] = f, append(d.copies[f.name], f)
+	d.files[file] = f
+	d.copies[f.name] = append(d.copies[f.name], f)
 	if d.lists > 1 {
 		d.arrived = now
 	}
@@ -222,7 +223,8 @@ func (d *Directory) newestBase(ctx context.Context) (*delta.Manifest, error) {
 		}
 	}
 	if best != nil && (later(best, d.base) || time.Since(d.baseAt) >= baseTenure) {
-		d.base, d.baseAt = best, time.Now()
+		d.base = best
+		d.baseAt = time.Now()
 	}
 	if d.base == nil {
 		return nil, cmp.Or(ctx.Err(), failure, fmt.Errorf("%w: the directory has no intact base", ErrMissing))
@@ -243,7 +245,8 @@ func (d *Directory) readBase(f *listed) (*delta.Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.pending, f.failed = false, nil
+	f.pending = false
+	f.failed = nil
 	return delta.ReadManifest(raw)
 }
 

@@ -17,7 +17,8 @@ import (
 
 func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 	document := []byte("a signed list")
-	name, good := delta.DocumentName(sm3.Sum(document)), delta.MarshalDocument(document)
+	name := delta.DocumentName(sm3.Sum(document))
+	good := delta.MarshalDocument(document)
 	elsewhere := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(elsewhere, good, 0o600); err != nil {
 		t.Fatal(err)
@@ -59,7 +60,8 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 func TestFilesWithinAMissingSubtreeAreNeeded(t *testing.T) {
 	subtree := func(province trust.Province, level uint, index uint64) delta.Name {
 		n := delta.Name{Kind: delta.KindSubtree, Province: province}
-		n.Node.Level, n.Node.Index = level, index
+		n.Node.Level = level
+		n.Node.Index = index
 		return n
 	}
 	n := needs{gaps: []delta.Name{subtree("310000", 4, 1)}}

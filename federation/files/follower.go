@@ -111,7 +111,8 @@ func (f *Follower) idleProvinces() (idle []*province) {
 	defer f.mu.Unlock()
 	for _, p := range f.provinces {
 		if o, _ := p.next(); o != nil && !p.working {
-			p.working, idle = true, append(idle, p)
+			p.working = true
+			idle = append(idle, p)
 		}
 	}
 	return idle
@@ -146,9 +147,11 @@ type retry struct {
 // whether the failure is new.
 func (r *retry) failed(err error, began, now time.Time) (first bool) {
 	if first = r.err == nil; first {
-		r.since, r.pauses = now, delay.Backoff(minRetry, cheapRetry)
+		r.since = now
+		r.pauses = delay.Backoff(minRetry, cheapRetry)
 	}
-	r.err, r.delay = err, r.pauses.NextBackOff()
+	r.err = err
+	r.delay = r.pauses.NextBackOff()
 	r.at = time.Now().Add(r.delay)
 	if !first {
 		r.at = time.Now().Add(min(max(r.delay, 10*time.Since(began)), maxRetry))

@@ -10,7 +10,10 @@ import (
 )
 
 func TestGateMakesTheFaultsThatItCounts(t *testing.T) {
-	const files, content = 100, "0123456789"
+	const (
+		files   = 100
+		content = "0123456789"
+	)
 	cfg := filestest.GateConfig{From: t.TempDir(), To: t.TempDir(), Seed: 1, Lose: 0.2, Repeat: 0.2, Delay: 0.2, Truncate: 0.2, Move: true}
 	for i := range files {
 		if err := os.WriteFile(filepath.Join(cfg.From, fmt.Sprint(i)), []byte(content), 0o600); err != nil {

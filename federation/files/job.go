@@ -58,7 +58,8 @@ func (j *job) Fetch(ctx context.Context, name string) ([]byte, error) {
 		}
 		select {
 		case j.from.slots <- struct{}{}:
-			j.fetching, j.began = true, time.Now()
+			j.fetching = true
+			j.began = time.Now()
 		case <-turnOver:
 			j.slow = true
 			return nil, errSlow
@@ -92,12 +93,14 @@ func (j *job) accept(ctx context.Context) error {
 	if j.step.err != nil {
 		return j.step.err
 	}
-	view, h := j.cfg.Registry.View(), j.head
+	view := j.cfg.Registry.View()
+	h := j.head
 	entry, held, err := view.Member(j.code)
 	if err != nil {
 		return err
 	}
-	j.seen, j.update = held, registry.Update{Province: j.code, Head: h.Raw}
+	j.seen = held
+	j.update = registry.Update{Province: j.code, Head: h.Raw}
 	isHeld := held.Head != nil && held.Head.Digest == h.Digest
 	if held.MissingLog != nil && h.Epoch < entry.Epoch {
 		return j.stagePinned(ctx, held)

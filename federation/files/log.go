@@ -20,7 +20,8 @@ func (j *job) acceptLog(ctx context.Context) error {
 	held := j.held()
 	if have := held.Log.Size; len(j.Leaves) > 0 && j.From <= have && have < j.head.Log.Size {
 		update := j.update
-		update.From, update.Leaves = have, j.Leaves[have-j.From:]
+		update.From = have
+		update.Leaves = j.Leaves[have-j.From:]
 		if err := j.cfg.Registry.AcceptUpdate(ctx, update); refusalCode(err) != trust.RootMismatch {
 			return err
 		}
@@ -44,7 +45,8 @@ func (j *job) acceptLog(ctx context.Context) error {
 
 // extend fetches the leaves after have and accepts the head. The refusal is RootMismatch if have is not the start of the head's log.
 func (j *job) extend(ctx context.Context, remote *remoteLog, have registry.LogInfo) error {
-	run, size := j.update, j.head.Log.Size
+	run := j.update
+	size := j.head.Log.Size
 	if run.From = min(have.Size, size); 0 < run.From && run.From < size {
 		before, err := remote.nodes(ctx).Tree(0, run.From)
 		if err != nil {
@@ -68,7 +70,9 @@ func (j *job) download(ctx context.Context, remote *remoteLog, run *registry.Upd
 		if err != nil {
 			return errors.Join(err, j.stage(ctx, run)) // the next attempt need not fetch them
 		}
-		run.Leaves, from, size = append(run.Leaves, leaves...), from+uint64(len(leaves)), size+leaves.Bytes()
+		run.Leaves = append(run.Leaves, leaves...)
+		from = from + uint64(len(leaves))
+		size = size + leaves.Bytes()
 		j.mu.Lock()
 		j.progress = &Progress{Province: j.code, Have: from, Of: to}
 		j.mu.Unlock()
@@ -88,14 +92,16 @@ func (j *job) stage(ctx context.Context, run *registry.Update) error {
 		return nil
 	}
 	err := j.cfg.Registry.StageLeaves(ctx, *run)
-	run.From, run.Leaves = run.From+uint64(len(run.Leaves)), nil
+	run.From = run.From + uint64(len(run.Leaves))
+	run.Leaves = nil
 	return err
 }
 
 // stagePinned completes the own log that the national list pins, if the log of the step's head begins with it. That head is of an earlier
 // epoch and is not verified: it only says where the leaves are.
 func (j *job) stagePinned(ctx context.Context, held *registry.Province) error {
-	remote, want := j.remote(), *held.MissingLog
+	remote := j.remote()
+	want := *held.MissingLog
 	if j.head.Log.Size < want.Size {
 		return nil
 	}

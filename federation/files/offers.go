@@ -66,8 +66,10 @@ func (o *offer) add(s *step) {
 		if last.inline() && last.head.Log.Size == s.From &&
 			last.head.Epoch == s.head.Epoch && last.Leaves.Bytes()+s.Leaves.Bytes() <= maxStepBytes {
 			joined := *s
-			joined.From, joined.Leaves = last.From, slices.Concat(last.Leaves, s.Leaves)
-			s, o.steps = &joined, o.steps[:n-1]
+			joined.From = last.From
+			joined.Leaves = slices.Concat(last.Leaves, s.Leaves)
+			s = &joined
+			o.steps = o.steps[:n-1]
 		}
 	}
 	o.steps = append(o.steps, s)
@@ -123,7 +125,8 @@ func (p *province) resetTimeout() {
 func (p *province) next() (first *offer, wait time.Duration) {
 	for _, o := range p.offers {
 		if due := max(0, time.Until(o.at)); len(o.steps) > 0 && (first == nil || due < wait) {
-			first, wait = o, due
+			first = o
+			wait = due
 		}
 	}
 	return first, wait
@@ -164,13 +167,16 @@ func (p *province) work(ctx context.Context, persistent bool) {
 
 // try has the registry accept the steps of an offer. Only the result of the last counts. The caller holds mu, which try releases meanwhile.
 func (p *province) try(ctx context.Context, o *offer, hasAlternative bool) {
-	steps, bases := o.steps, o.bases
-	o.steps, o.trying = nil, true
+	steps := o.steps
+	bases := o.bases
+	o.steps = nil
+	o.trying = true
 	p.mu.Unlock()
 	j := &job{province: p, from: o.from, hasAlternative: hasAlternative}
 	err := j.run(ctx, steps)
 	p.mu.Lock()
-	o.trying, p.progress = false, nil
+	o.trying = false
+	p.progress = nil
 	if err != nil && o.bases == bases {
 		later := o.steps
 		o.steps = nil

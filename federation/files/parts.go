@@ -58,7 +58,8 @@ func (s *state) document(store Store, digest trust.Digest) ([]byte, error) {
 
 // makeSubtree returns the file of a subtree. It depends only on the leaves, so all publishers make the same.
 func makeSubtree(s Store, n delta.Name) ([]byte, error) {
-	node, file := n.Node, new(delta.Subtree)
+	node := n.Node
+	file := new(delta.Subtree)
 	root, err := s.SubtreeRoot(n.Province, node.Level, node.Index)
 	if err != nil {
 		return nil, err
@@ -138,7 +139,8 @@ func (c *partCache) get(ctx context.Context, name string, build func() ([]byte, 
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.parts, c.bytes = append(c.parts, cachedPart{name, raw}), c.bytes+len(raw)
+	c.parts = append(c.parts, cachedPart{name, raw})
+	c.bytes = c.bytes + len(raw)
 	for len(c.parts) > cachedParts || c.bytes > cachedBytes {
 		c.bytes -= len(c.parts[0].raw)
 		c.parts = slices.Delete(c.parts, 0, 1)

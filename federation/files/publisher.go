@@ -106,7 +106,8 @@ func NewPublisher(cfg PublisherConfig) *Publisher {
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	p := &Publisher{cfg: cfg, wanted: make(chan struct{}), stopped: make(chan struct{}), changed: make(chan struct{})}
-	p.want, p.parts.turn = sync.OnceFunc(func() { close(p.wanted) }), make(chan struct{}, 1)
+	p.want = sync.OnceFunc(func() { close(p.wanted) })
+	p.parts.turn = make(chan struct{}, 1)
 	p.nextDone = make(chan struct{})
 	_, _ = rand.Read(p.series[:]) // never fails
 	return p
@@ -125,7 +126,8 @@ func (p *Publisher) Run(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	seen, published := new(state), new(state)
+	seen := new(state)
+	published := new(state)
 	var due <-chan time.Time // set while heads or a failure wait
 	for overdue := false; ; {
 		current := p.beginLook()
@@ -136,7 +138,8 @@ func (p *Publisher) Run(ctx context.Context) error {
 		switch news := seen.since(published); {
 		case news == urgent || (news == headsOnly && overdue):
 			p.publish(published, seen)
-			published, due = seen, nil
+			published = seen
+			due = nil
 		case due == nil && (news == headsOnly || err != nil):
 			due = time.After(headDelay)
 		}
@@ -149,7 +152,8 @@ func (p *Publisher) Run(ctx context.Context) error {
 		case <-current.outdated:
 			overdue = false
 		case <-due:
-			overdue, due = true, nil
+			overdue = true
+			due = nil
 		case <-ctx.Done():
 			return nil
 		}
@@ -160,7 +164,8 @@ func (p *Publisher) beginLook() look {
 	outdated := p.cfg.Registry.Changed()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.look, p.nextDone = look{outdated, p.nextDone}, make(chan struct{})
+	p.look = look{outdated, p.nextDone}
+	p.nextDone = make(chan struct{})
 	return p.look
 }
 
@@ -301,7 +306,8 @@ func (p *Publisher) Fetch(ctx context.Context, name string) ([]byte, error) {
 		return e.delta, nil
 	}
 	m := p.manifest(e)
-	m.Base, m.National = true, &e.national.National
+	m.Base = true
+	m.National = &e.national.National
 	for _, entry := range e.provinces {
 		m.Provinces = append(m.Provinces, entry.Province)
 	}

@@ -56,12 +56,14 @@ func describe(s Store, before *state, now trust.Time) (*state, error) {
 	}
 	next := &state{national: lists, described: map[trust.Province]*registry.Province{}}
 	for _, code := range v.Codes() {
-		p, e := v.Provinces[code], before.entry(code)
+		p := v.Provinces[code]
+		e := before.entry(code)
 		last := before.described[code]
 		if p != last && pinned(p) && v.CheckLog(code, now) == nil {
 			switch changed, err := describeProvince(s, p, last, e); {
 			case err == nil:
-				e, last = changed, p
+				e = changed
+				last = p
 			case !errors.Is(err, errStale):
 				return nil, fmt.Errorf("describing %s: %w", code, err)
 			}
@@ -94,16 +96,20 @@ func describeChain(s Store, v *registry.View, before *chain) (*chain, error) {
 		if before.forks == c.forks && before.Payloads[len(before.Payloads)-1] == v.National.Digest {
 			return before, nil
 		}
-		c.First, c.Lists, c.Payloads = before.First, slices.Clone(before.Lists), slices.Clone(before.Payloads)
+		c.First = before.First
+		c.Lists = slices.Clone(before.Lists)
+		c.Payloads = slices.Clone(before.Payloads)
 	}
 	for c.First+uint64(len(c.Lists)) <= v.National.Sequence {
 		raw, doc, err := storedNational(s, c.First+uint64(len(c.Lists)))
 		if err != nil {
 			return nil, err
 		}
-		c.Lists, c.Payloads = append(c.Lists, sm3.Sum(raw)), append(c.Payloads, doc.Digest)
+		c.Lists = append(c.Lists, sm3.Sum(raw))
+		c.Payloads = append(c.Payloads, doc.Digest)
 		old := max(0, len(c.Lists)-delta.MaxNational)
-		c.Lists, c.Payloads = c.Lists[old:], c.Payloads[old:]
+		c.Lists = c.Lists[old:]
+		c.Payloads = c.Payloads[old:]
 		c.First = doc.Sequence + 1 - uint64(len(c.Lists))
 	}
 	for _, fork := range c.rivals {
@@ -140,7 +146,9 @@ func describeProvince(s Store, p, last *registry.Province, before *entry) (*entr
 		*e = *before
 	}
 	fresh := last == nil || before == nil
-	e.Code, e.head, e.Head = p.Code, p.Head, p.Head.Compact()
+	e.Code = p.Code
+	e.head = p.Head
+	e.Head = p.Head.Compact()
 	for _, step := range []struct {
 		needed bool
 		do     func(Store, *registry.Province) error
@@ -188,7 +196,8 @@ func (e *entry) describeLog(s Store, p *registry.Province) error {
 }
 
 func (e *entry) describeProof(_ Store, p *registry.Province) (err error) {
-	e.Proof, e.proof = nil, nil
+	e.Proof = nil
+	e.proof = nil
 	if p.Equivocation != nil {
 		e.proof, err = (&evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{p.Equivocation.Proof()}}).Marshal()
 		e.Proof = delta.Digests{sm3.Sum(e.proof)}
@@ -207,7 +216,9 @@ func (e *entry) describeTruncated(s Store, p *registry.Province) error {
 	} else if err != nil {
 		return err
 	}
-	e.Truncated, e.truncated, e.truncatedFrom = nil, delta.MarshalTruncated(events), version
+	e.Truncated = nil
+	e.truncated = delta.MarshalTruncated(events)
+	e.truncatedFrom = version
 	for _, document := range e.truncated {
 		e.Truncated = append(e.Truncated, sm3.Sum(document))
 	}
@@ -246,7 +257,9 @@ func (s *state) changes(store Store, before *state) (lists *delta.National, prov
 	}
 	room := delta.MaxInlineBytes
 	for _, e := range s.provinces {
-		old, p, log := before.entry(e.Code), e.Province, e.head.Log
+		old := before.entry(e.Code)
+		p := e.Province
+		log := e.head.Log
 		if old == e {
 			continue
 		}
@@ -257,7 +270,8 @@ func (s *state) changes(store Store, before *state) (lists *delta.National, prov
 			// After an error the followers fetch subtrees.
 			leaves, _ := store.Leaves(e.Code, p.From, log.Size, room)
 			if size := delta.Leaves(leaves).Bytes(); uint64(len(leaves)) == count && size <= room {
-				p.Leaves, room = leaves, room-size
+				p.Leaves = leaves
+				room = room - size
 			}
 		}
 		provinces = append(provinces, p)

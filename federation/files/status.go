@@ -70,7 +70,8 @@ func (f *Follower) Status() Status {
 	best := slices.MinFunc(f.upstreams, func(a, b *upstream) int { return cmp.Compare(a.rank(view), b.rank(view)) })
 	s.Source = best.source.String()
 	if failure := best.failure(); failure != nil {
-		s.Error, s.ErrorAt = failure.err.Error(), failure.since
+		s.Error = failure.err.Error()
+		s.ErrorAt = failure.since
 	}
 	for _, code := range slices.Sorted(maps.Keys(f.provinces)) {
 		p := f.provinces[code]
@@ -133,9 +134,11 @@ func (u *upstream) failure() *retry {
 
 // settle updates Loaded, Synced and Confirmed. The caller holds mu.
 func (u *upstream) settle() {
-	tried, done := !u.contact.IsZero() && u.chain.err == nil, true
+	tried := !u.contact.IsZero() && u.chain.err == nil
+	done := true
 	for _, o := range u.offers {
-		tried, done = tried && o.tried, done && !o.trying && len(o.steps) == 0
+		tried = tried && o.tried
+		done = done && !o.trying && len(o.steps) == 0
 	}
 	u.loaded = u.loaded || tried
 	if tried && done && u.contact.After(u.synced) {

@@ -27,7 +27,9 @@ const (
 // Tidy bounds the size of a directory that a gate fills. It deletes spare copies, and files that the newest base has not needed for ten
 // minutes. It leaves other names alone, and a directory in which nothing arrives. It runs until ctx ends, and then returns nil.
 func (d *Directory) Tidy(ctx context.Context, log *slog.Logger) error {
-	s, children, failing := sweeper{dir: d}, map[string][]statuslog.Node{}, false
+	s := sweeper{dir: d}
+	children := map[string][]statuslog.Node{}
+	failing := false
 	for delay.Sleep(ctx, tidyInterval) == nil {
 		base, _ := d.newestBase(ctx) // the follower reports that; without a base nothing is needed
 		d.mu.Lock()
@@ -118,13 +120,16 @@ func (s *sweeper) sweep(ctx context.Context, needs func(name string) bool, keep 
 	if err != nil {
 		return err
 	}
-	before, now := s.needed, time.Now()
+	before := s.needed
+	now := time.Now()
 	s.needed = map[string]time.Time{}
 	for name, old := range copies {
 		if needs(name) {
-			s.needed[name], old = now, s.spare(old)
+			s.needed[name] = now
+			old = s.spare(old)
 		} else if at, ok := before[name]; ok && now.Sub(at) < keep {
-			s.needed[name], old = at, s.spare(old)
+			s.needed[name] = at
+			old = s.spare(old)
 		}
 		for _, f := range old {
 			if failed := os.Remove(filepath.Join(s.dir.path, f.file)); !errors.Is(failed, fs.ErrNotExist) {

@@ -54,7 +54,8 @@ func totalBytes(documents ...[][]byte) (n int64) {
 // importTruncated gives the registry the union of the last reports of all sources, so that none can end a doubt that another reports.
 func (j *job) importTruncated(ctx context.Context, held *registry.Province) error {
 	importer, ok := j.cfg.Registry.(TruncationImporter)
-	last, report := j.reports[j.from], truncationReport{heard: true, digests: j.Truncated}
+	last := j.reports[j.from]
+	report := truncationReport{heard: true, digests: j.Truncated}
 	unchanged := last.heard && slices.Equal(last.digests, report.digests)
 	behind := held.Head != nil && held.Head.Epoch == j.head.Epoch && held.Head.Log.Size < j.head.Log.Size
 	switch {
@@ -155,10 +156,12 @@ func readReports(reports ...truncationReport) ([]statuslog.Entry, error) {
 		for _, e := range events {
 			key := value{Entry: e}
 			if e.Licence != nil {
-				key.Licence, key.licence = nil, *e.Licence
+				key.Licence = nil
+				key.licence = *e.Licence
 			}
 			if !seen[key] {
-				seen[key], all = true, append(all, e)
+				seen[key] = true
+				all = append(all, e)
 			}
 		}
 	}

@@ -42,7 +42,11 @@ func (s reportFiles) Fetch(_ context.Context, name string) ([]byte, error) { ret
 func (reportFiles) String() string { return "reports" }
 
 func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
-	const honest, hostile, third = 0, 1, 2
+	const (
+		honest  = 0
+		hostile = 1
+		third   = 2
+	)
 	type offer struct {
 		from, events int
 		leaves       uint64 // that its log has beyond the registry's, and that the source withholds
@@ -60,7 +64,8 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 			for range 3 {
 				f.upstreams = append(f.upstreams, &upstream{Follower: f, source: reportFiles{}, slots: make(chan struct{}, len(offers))})
 			}
-			p, held := &province{Follower: f}, &registry.Province{Entry: &national.Province{Epoch: 2}, Head: &head.Document{}}
+			p := &province{Follower: f}
+			held := &registry.Province{Entry: &national.Province{Epoch: 2}, Head: &head.Document{}}
 			var want []statuslog.Entry
 			for n, o := range offers {
 				events := make([]statuslog.Entry, o.events)

@@ -66,7 +66,8 @@ func (u *upstream) follow(ctx context.Context, offered func()) {
 
 // once reads the source to its end and tries every offer.
 func (u *upstream) once(ctx context.Context) error {
-	u.last, u.chain.at = nil, time.Time{}
+	u.last = nil
+	u.chain.at = time.Time{}
 	_, live := u.source.(liveSource)
 	for n := range onceDeltas {
 		advanced, err := u.advance(ctx)
@@ -91,7 +92,9 @@ func (u *upstream) once(ctx context.Context) error {
 func (u *upstream) advance(ctx context.Context) (advanced bool, err error) {
 	m, err := u.next(ctx)
 	if m != nil {
-		u.last, u.lastAt, u.national = m, time.Now(), cmp.Or(m.National, u.national)
+		u.last = m
+		u.lastAt = time.Now()
+		u.national = cmp.Or(m.National, u.national)
 	}
 	if u.national != nil && !time.Now().Before(u.chain.at) {
 		u.tryNational(ctx)
@@ -162,7 +165,8 @@ func (u *upstream) failing() bool {
 func (u *upstream) offer(m *delta.Manifest) error {
 	if m.Base { // it replaces all earlier offers
 		for _, o := range u.offers {
-			o.steps, o.bases = nil, o.bases+1
+			o.steps = nil
+			o.bases = o.bases + 1
 			if !slices.ContainsFunc(m.Provinces, func(p delta.Province) bool { return p.Code == o.code }) {
 				u.withdraw(o)
 			}
@@ -175,7 +179,8 @@ func (u *upstream) offer(m *delta.Manifest) error {
 				return fmt.Errorf("reading %s: more than %d provinces", m.Name(), national.MaxProvinces)
 			}
 			o = &offer{from: u, province: u.province(entry.Code)}
-			u.offers[entry.Code], o.offers = o, append(o.offers, o)
+			u.offers[entry.Code] = o
+			o.offers = append(o.offers, o)
 		}
 		o.add(newStep(entry))
 	}
@@ -200,7 +205,9 @@ func (u *upstream) note(advanced bool, err error) {
 		said = live.lastAnswer()
 	}
 	if advanced || (isLive && err == nil) {
-		u.contact, u.notFresh = now, said.notFresh // an old file in a directory does not show that its source is running
+		// an old file in a directory does not show that its source is running
+		u.contact = now
+		u.notFresh = said.notFresh
 	}
 	if err != nil {
 		if u.reading.failed(err, time.Now(), now) {
@@ -214,7 +221,8 @@ func (u *upstream) note(advanced bool, err error) {
 	}
 	u.reading = (retry{})
 	if !said.date.IsZero() {
-		u.clock, u.clockAt = said.date.Round(0), now
+		u.clock = said.date.Round(0)
+		u.clockAt = now
 	}
 	u.settle()
 }
@@ -225,7 +233,8 @@ func (u *upstream) tryNational(ctx context.Context) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if err == nil {
-		u.national, u.chain = nil, retry{}
+		u.national = nil
+		u.chain = retry{}
 	} else if ctx.Err() == nil && u.chain.failed(err, began, u.cfg.Clock()) {
 		u.cfg.Logger.Warn("the national lists of an upstream are not accepted", "upstream", u.source.String(), "error", err)
 	}

@@ -58,7 +58,8 @@ type sending struct {
 
 // NewWriter returns a Writer.
 func NewWriter(cfg WriterConfig) *Writer {
-	cfg.Rate, cfg.Logger = cmp.Or(cfg.Rate, DefaultRate), cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Rate = cmp.Or(cfg.Rate, DefaultRate)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	return &Writer{cfg: cfg, sweeper: sweeper{dir: Dir(cfg.Dir)}, sent: map[string]*sending{}}
 }
 
@@ -86,7 +87,8 @@ func (w *Writer) Run(ctx context.Context) error {
 		now := time.Now()
 		err := errors.Join(w.writeBase(ctx, now), w.writeCopies(ctx, now))
 		if now.Sub(swept) >= tidyInterval {
-			swept, err = now, errors.Join(err, w.sweeper.sweep(ctx, w.needs, keepFiles))
+			swept = now
+			err = errors.Join(err, w.sweeper.sweep(ctx, w.needs, keepFiles))
 		}
 		err = errors.Join(err, w.writeDeltas(ctx, time.Now().Add(baseInterval)))
 		if errors.Is(err, ErrNotReady) || ctx.Err() != nil {
@@ -135,7 +137,8 @@ func (w *Writer) writeBase(ctx context.Context, now time.Time) error {
 		if err != nil {
 			return err
 		}
-		w.sent[base.String()], named[base.String()] = &sending{base.String(), now, now}, true
+		w.sent[base.String()] = &sending{base.String(), now, now}
+		named[base.String()] = true
 		maps.DeleteFunc(w.sent, func(name string, _ *sending) bool { return !named[name] })
 	}
 	if w.next == 0 || base.Series != w.base.Series {
@@ -221,7 +224,8 @@ func (w *Writer) writeCopies(ctx context.Context, now time.Time) error {
 		if err != nil {
 			return err
 		}
-		s.last, w.allowance = now, w.allowance-int64(len(raw))
+		s.last = now
+		w.allowance = w.allowance - int64(len(raw))
 	}
 	return nil
 }

@@ -42,7 +42,8 @@ func (w wrapper) wrap(raw manet.Conn, server bool) manet.Conn {
 	}
 	c := &channelConn{ConnMultiaddrs: raw, gate: w.gate}
 	secure := w.cfg.TLCP.Secure(raw, server, func(p trust.Province) { c.province = p })
-	c.Conn, c.handshake = secure, sync.OnceValue(func() error {
+	c.Conn = secure
+	c.handshake = sync.OnceValue(func() error {
 		err := secure.Handshake()
 		if err == nil || errors.Is(err, net.ErrClosed) || (server && errors.Is(err, io.EOF)) { // the last is a port check
 			return err
@@ -133,7 +134,11 @@ type bareConn struct {
 
 // Read implements net.Conn.
 func (c *bareConn) Read(b []byte) (int, error) {
-	const alert, handshake = "\x15\x01\x01", "\x16\x01\x01" // record type and version
+	// record type and version
+	const (
+		alert     = "\x15\x01\x01"
+		handshake = "\x16\x01\x01"
+	)
 	n, err := c.Conn.Read(b)
 	if missing := len(alert) - len(c.start); missing > 0 {
 		c.start = append(c.start, b[:min(n, missing)]...)

@@ -60,7 +60,8 @@ func (t *Transport) record(id peer.ID, err error) {
 		if err == nil {
 			p.LastOK = time.Now()
 		} else if !errors.Is(err, context.Canceled) {
-			p.LastFailure, p.LastError = time.Now(), wire.Clip(err.Error(), MaxError)
+			p.LastFailure = time.Now()
+			p.LastError = wire.Clip(err.Error(), MaxError)
 		}
 	})
 }
@@ -68,7 +69,10 @@ func (t *Transport) record(id peer.ID, err error) {
 // Blame records that a peer lacked or falsified the requested data. It ignores cancellation.
 func (t *Transport) Blame(id peer.ID, err error) {
 	if !errors.Is(err, context.Canceled) {
-		t.Update(id, func(p *PeerState) { p.BlamedAt, p.LastError = time.Now(), wire.Clip(err.Error(), MaxError) })
+		t.Update(id, func(p *PeerState) {
+			p.BlamedAt = time.Now()
+			p.LastError = wire.Clip(err.Error(), MaxError)
+		})
 	}
 }
 

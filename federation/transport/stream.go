@@ -78,11 +78,14 @@ func (t *Transport) Serve(p wire.Protocol, handle Handler) {
 
 // serve returns the reason for rejecting the stream, or "" after serving and closing it.
 func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (reason string) {
-	id, a := s.Conn().RemotePeer(), t.Admitted()
+	id := s.Conn().RemotePeer()
+	a := t.Admitted()
 	home, admitted := a.Home(id)
-	from, payer := Caller{id, home, strangers, s.Scope()}, peer.ID(strangers)
+	from := Caller{id, home, strangers, s.Scope()}
+	payer := peer.ID(strangers)
 	if admitted {
-		from.Account, payer = a.Peers[id].Account, id
+		from.Account = a.Peers[id].Account
+		payer = id
 	} else if !a.Open || p.ID != wire.OfferProtocol.ID {
 		return admission.ReasonNotAdmitted
 	}

@@ -175,7 +175,9 @@ func (t *Transport) Admit(a *admission.Set) {
 // an offer of the national list stays for the time of one offer.
 func (t *Transport) Sweep() {
 	for _, c := range t.host.Network().Conns() {
-		a, id, stat := t.Admitted(), c.RemotePeer(), c.Stat()
+		a := t.Admitted()
+		id := c.RemotePeer()
+		stat := c.Stat()
 		if a.Peers[id] == nil && (!a.Connects(id, stat.Direction) || time.Since(stat.Opened) > wire.OfferProtocol.Timeout) {
 			t.log.Debug("disconnecting a peer that is not admitted", "peer", id)
 			_ = c.Close()

@@ -210,9 +210,13 @@ func TestMessagesAreChecked(t *testing.T) {
 // A message has space for the longest valid records.
 func TestLongUsesFit(t *testing.T) {
 	long := changedUse(func(u *Use) {
-		u.Time, u.Requester, u.Authority = maxInteger, strings.Repeat("x", maxAuthority), strings.Repeat("x", maxAuthority)
+		u.Time = maxInteger
+		u.Requester = strings.Repeat("x", maxAuthority)
+		u.Authority = strings.Repeat("x", maxAuthority)
 		u.Reasons = slices.Repeat([]string{strings.Repeat("x", maxCode)}, MaxUseReasons)
-		u.Matter, u.Case, u.Purpose = strings.Repeat("x", MaxUseText), strings.Repeat("x", MaxUseText), strings.Repeat("x", maxPurpose)
+		u.Matter = strings.Repeat("x", MaxUseText)
+		u.Case = strings.Repeat("x", MaxUseText)
+		u.Purpose = strings.Repeat("x", maxPurpose)
 	})
 	if _, err := encode(&UseRequest{Uses: slices.Repeat([]Use{long}, MaxUses)}); err != nil {
 		t.Errorf("encode of %d records of the largest size = %v", MaxUses, err)

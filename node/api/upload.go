@@ -101,7 +101,9 @@ func (u *Upload) moved(sent, size int64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	inTransit := min(time.Duration(sent)*time.Second/UploadChunk, maxInTransit)
-	u.sent, u.size, u.movingUntil = sent, size, time.Now().Add(inTransit)
+	u.sent = sent
+	u.size = size
+	u.movingUntil = time.Now().Add(inTransit)
 	if u.timer != nil && u.timer.Stop() { // not after Stop
 		u.timer.Reset(inTransit + u.limit)
 	}

@@ -41,11 +41,14 @@ func (c *Config) slots() []slot {
 		all = append(all, optional(&o.ClientSecretFile, OIDCSecret), optional(&o.CA, OIDCCA))
 	}
 	pair := func(t *TLCP, needed bool, ca slot, connections ...Connection) {
-		certificate, sign, encrypt := slot{&t.Certificate, nil, needed}, slot{&t.SignKey, nil, needed}, slot{&t.EncryptKey, nil, needed}
+		certificate := slot{&t.Certificate, nil, needed}
+		sign := slot{&t.SignKey, nil, needed}
+		encrypt := slot{&t.EncryptKey, nil, needed}
 		for _, connection := range connections {
 			p := tlcpcert.Beside(connection.Pair(), "")
 			certificate.names = append(certificate.names, p.Certificate)
-			sign.names, encrypt.names = append(sign.names, p.SignKey), append(encrypt.names, p.EncryptKey)
+			sign.names = append(sign.names, p.SignKey)
+			encrypt.names = append(encrypt.names, p.EncryptKey)
 		}
 		all = append(all, certificate, sign, encrypt, ca)
 	}
@@ -104,7 +107,10 @@ func (c *Config) findFiles() error {
 		found[kind] = paths
 	}
 	k := &c.Keys
-	k.Head, k.Subject, k.Encryption, k.Storage = found[HeadKey], found[SubjectKey], found[EncryptionKey], found[StorageKey]
+	k.Head = found[HeadKey]
+	k.Subject = found[SubjectKey]
+	k.Encryption = found[EncryptionKey]
+	k.Storage = found[StorageKey]
 	slices.Reverse(k.Storage)
 	k.EarlierSecrets, k.Secret = splitNewest(found[SecretKey])
 	_, k.Audit = splitNewest(found[AuditKey])
@@ -162,8 +168,10 @@ func (c *Config) Named() map[string]string {
 		}
 	}
 	if m := c.Mirror; m != nil && m.TLCPCertificate != "" {
-		names, paths := tlcpcert.Beside(MirrorPair, ""), tlcpcert.Beside(m.TLCPCertificate, "")
-		all[names.SignKey], all[names.EncryptKey] = paths.SignKey, paths.EncryptKey
+		names := tlcpcert.Beside(MirrorPair, "")
+		paths := tlcpcert.Beside(m.TLCPCertificate, "")
+		all[names.SignKey] = paths.SignKey
+		all[names.EncryptKey] = paths.EncryptKey
 	}
 	for kind, paths := range c.Keys.numbered() {
 		n := 0

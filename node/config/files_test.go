@@ -90,7 +90,8 @@ func TestRenderOmitsDefaults(t *testing.T) {
 }
 
 func TestProtectorOfTheMachine(t *testing.T) {
-	present, absent := t.TempDir(), filepath.Join(t.TempDir(), "absent")
+	present := t.TempDir()
+	absent := filepath.Join(t.TempDir(), "absent")
 	t.Setenv(keyfile.KeyServerVariable, "")
 	for variable, want := range map[string]string{"": present, "typed": ""} {
 		t.Setenv(keyfile.PassphraseVariable, variable)

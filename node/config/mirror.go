@@ -118,7 +118,8 @@ func (c *Config) fillMirror() {
 
 // refuseNodeSettings reports what a mirror would ignore. Above all, it must not be given a key that signs for the province.
 func (c *Config) refuseNodeSettings(p *problems) {
-	k, cluster := c.Keys, c.Cluster
+	k := c.Keys
+	cluster := c.Cluster
 	cluster.ID = "" // names the cluster whose settings the mirror accepts
 	for _, s := range []struct {
 		key   string

@@ -42,14 +42,18 @@ func (c *Config) render(wanted func(setting) bool) ([]byte, error) {
 func (c *Config) defaults() *file {
 	d := Config{Dir: c.Dir, Node: c.Node, Cluster: Cluster{Members: c.Cluster.Members, Listen: c.Cluster.Listen}}
 	if c.Mirror != nil {
-		d.Mirror, d.Node = new(Mirror), ""
+		d.Mirror = new(Mirror)
+		d.Node = ""
 	}
 	d.DataDir = defaultDataDir(d.Dir)
 	d.fill()
 	if d.Mirror == nil {
-		d.Node, d.API.Allow = "", nil // the default of api.allow changes with the members
+		// the default of api.allow changes with the members
+		d.Node = ""
+		d.API.Allow = nil
 	}
-	d.Cluster, d.Mirror = Cluster{}, nil
+	d.Cluster = Cluster{}
+	d.Mirror = nil
 	return &file{Config: d}
 }
 

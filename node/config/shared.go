@@ -56,7 +56,8 @@ func copyShared(to, from *Config) {
 	to.Stores = slices.Clone(to.Stores)
 	for i, s := range to.Stores {
 		if s.TLCP != nil {
-			to.Stores[i].UseTLCP, to.Stores[i].TLCP = true, new(*s.TLCP)
+			to.Stores[i].UseTLCP = true
+			to.Stores[i].TLCP = new(*s.TLCP)
 		}
 	}
 }
@@ -100,12 +101,14 @@ func (c *Config) Shared() *Shared {
 // A mirror serves another network and keeps its own settings. It takes only the province's rules for people and records, and the readers
 // of its audit log unless it names some.
 func (c *Config) Apply(s *Shared) error {
-	next, p := *c, new(problems)
+	next := *c
+	p := new(problems)
 	if c.Mirror != nil {
 		next.API.MachineTokensOnly = c.API.MachineTokensOnly || s.API.MachineTokensOnly
 		next.Records.Off = c.Records.Off || s.Records.Off
 		if c.Keys.Audit != "" && len(c.Audit.Readers) == 0 {
-			next.Audit.Readers, next.Audit.KeepDays = s.Audit.Readers, cmp.Or(c.Audit.KeepDays, s.Audit.KeepDays)
+			next.Audit.Readers = s.Audit.Readers
+			next.Audit.KeepDays = cmp.Or(c.Audit.KeepDays, s.Audit.KeepDays)
 		}
 	} else {
 		copyShared(&next, (*Config)(s))

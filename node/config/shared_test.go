@@ -44,7 +44,8 @@ func TestShared(t *testing.T) {
 	shared := trusttest.Must(ParseShared(trusttest.Must(os.ReadFile("../../configs/settings.yaml"))))
 	text := trusttest.Must(shared.Render())
 	own := trusttest.Must(loadWith(t, strings.Replace(good(t), "# tlcp:", "tlcp: {signMessages: [stores]}", 1), "store-library-ca.pem", OIDCSecret))
-	cfg, again := *own, *own
+	cfg := *own
+	again := *own
 	if err := errors.Join(cfg.Apply(shared), again.Apply(trusttest.Must(ParseShared(text)))); err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +56,8 @@ func TestShared(t *testing.T) {
 	if !slices.Contains(differ, "stores") || slices.Contains(differ, "records.keep") {
 		t.Errorf("Differences() = %q, want stores and no default", differ)
 	}
-	housing, library := cfg.Stores[0], cfg.Stores[1]
+	housing := cfg.Stores[0]
+	library := cfg.Stores[1]
 	if *housing.TLCP != (TLCP{CA: cfg.Path(TLCPCA), SignMessages: true}) || library.CA != cfg.Path("store-library-ca.pem") ||
 		library.TokenFile != cfg.Path("store-library.token") || cfg.API.OIDC.ClientSecretFile != cfg.Path(OIDCSecret) {
 		t.Errorf("after Apply the files are %+v, %+v and %+v", housing.TLCP, library, cfg.API.OIDC)

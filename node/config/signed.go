@@ -27,7 +27,8 @@ func (c *Config) Subject() string { return "node/" + c.Node }
 // CheckSignature verifies the text that Load read and the CA files, and sets Source.Signed. It writes nothing, and fails like
 // signedfile.Open. It also fails if a file of the installed bundle is missing.
 func (c *Config) CheckSignature() (err error) {
-	s, serials := &c.Source, c.SerialsFile()
+	s := &c.Source
+	serials := c.SerialsFile()
 	if s.NoSerials {
 		serials = ""
 	}

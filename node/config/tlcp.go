@@ -74,7 +74,9 @@ func (c *Config) file() *file {
 
 // config sets the fields of the connections from the tlcp section. It keeps the paths that they have.
 func (f *file) config() (*Config, error) {
-	c, t, p := &f.Config, &f.TLCP, new(problems)
+	c := &f.Config
+	t := &f.TLCP
+	p := new(problems)
 	among := func(key string, list []Connection, want ...Connection) {
 		if slices.ContainsFunc(list, func(c Connection) bool { return !slices.Contains(want, c) }) {
 			p.add(key, "%.20q, want some of %q", list, want)
@@ -88,7 +90,10 @@ func (f *file) config() (*Config, error) {
 	pair := func(name Connection, old *TLCP) *TLCP {
 		next := t.pair(name)
 		if old != nil {
-			next.Certificate, next.SignKey, next.EncryptKey, next.CA = old.Certificate, old.SignKey, old.EncryptKey, old.CA
+			next.Certificate = old.Certificate
+			next.SignKey = old.SignKey
+			next.EncryptKey = old.EncryptKey
+			next.CA = old.CA
 		}
 		return next
 	}

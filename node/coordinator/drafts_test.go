@@ -65,7 +65,8 @@ func (n *node) post(d *national.Document, keys ...*sm2sig.PrivateKey) error {
 
 func (n *node) mustPost(d *national.Document, key *sm2sig.PrivateKey, inForce uint64, missing ...int) {
 	n.t.Helper()
-	err, got := n.post(d, key), []int(nil)
+	err := n.post(d, key)
+	got := []int(nil)
 	for _, d := range n.Waiting().Drafts {
 		got = append(got, d.Missing)
 	}
@@ -119,9 +120,11 @@ func TestPublishedDuringPost(t *testing.T) {
 
 func TestNewKeysSignToo(t *testing.T) {
 	n := newNode(t)
-	a, b := trusttest.Must(sm2sig.Generate(nil)), trusttest.Must(sm2sig.Generate(nil))
+	a := trusttest.Must(sm2sig.Generate(nil))
+	b := trusttest.Must(sm2sig.Generate(nil))
 	d := n.Successor(n.inForce, func(l *national.List) {
-		l.Keys[0], l.Keys[1] = trusttest.Must(national.NewKey(a, national.RoleNational, "")), trusttest.Must(national.NewKey(b, national.RoleNational, ""))
+		l.Keys[0] = trusttest.Must(national.NewKey(a, national.RoleNational, ""))
+		l.Keys[1] = trusttest.Must(national.NewKey(b, national.RoleNational, ""))
 	})
 	if err := n.post(d, a, b); err == nil || n.stored() > 0 {
 		t.Fatalf("Post() = %v for a list that only its own new keys have signed", err)
@@ -134,7 +137,8 @@ func TestNewKeysSignToo(t *testing.T) {
 
 func TestStrangerStoresNothing(t *testing.T) {
 	n := newNode(t)
-	stranger, d := trusttest.Must(sm2sig.Generate(nil)), n.Successor(n.inForce, nil)
+	stranger := trusttest.Must(sm2sig.Generate(nil))
+	d := n.Successor(n.inForce, nil)
 	forged := trusttest.Must(draft.Format.Parse(trusttest.Must(d.Sign(stranger))))
 	forged.Signatures[0].KeyID = n.NationalKeys[0].Public().ID().String()
 	for name, c := range map[string]struct {
@@ -171,7 +175,8 @@ func TestSignerFillsOnlyTheirOwnSlot(t *testing.T) {
 
 func TestSlotKeepsTheLatestList(t *testing.T) {
 	n := newNode(t)
-	key, earlier := n.NationalKeys[0], n.Successor(n.inForce, nil)
+	key := n.NationalKeys[0]
+	earlier := n.Successor(n.inForce, nil)
 	later := n.Successor(n.inForce, func(l *national.List) { l.Issued++ })
 	want := func(when string, d *national.Document) {
 		t.Helper()

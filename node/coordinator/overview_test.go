@@ -16,8 +16,10 @@ import (
 )
 
 const (
-	start              trust.Time     = 1_800_000_000
-	own, second, third trust.Province = "310000", "320000", "330000"
+	start  trust.Time     = 1_800_000_000
+	own    trust.Province = "310000"
+	second trust.Province = "320000"
+	third  trust.Province = "330000"
 )
 
 // A scene is the registry of 上海. Unless a test changes it, all three members hold national list 2, and their heads are new.
@@ -101,7 +103,8 @@ func TestWhatIsDue(t *testing.T) {
 			s.later(301, second)
 		}, api.LevelUnknown, "node"},
 		"old build": {func(s *scene) {
-			s.view.Reads, s.view.National.Policy.FormatVersion = 2, 2
+			s.view.Reads = 2
+			s.view.National.Policy.FormatVersion = 2
 			s.formats = map[trust.Province]uint64{second: 1}
 		}, api.LevelUrgent, "unfit-build 320000"},
 		"list ends": {func(s *scene) { s.later(29 * trusttest.Day) }, api.LevelUrgent, "national-list"},
@@ -112,7 +115,8 @@ func TestWhatIsDue(t *testing.T) {
 	} {
 		s := newScene()
 		c.change(s)
-		state, due := s.config.Country(registry.New(s.view), s.now), []string(nil)
+		state := s.config.Country(registry.New(s.view), s.now)
+		due := []string(nil)
 		for _, d := range state.Due {
 			for _, code := range d.Members {
 				d.Kind += " " + string(code)

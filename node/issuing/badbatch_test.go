@@ -104,7 +104,8 @@ func TestRedundantEvents(t *testing.T) {
 			e.Effective = effective
 			in := apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath}
 			if is.Operated {
-				in.Kind, in.Token = route.JSONType, w.OperatedToken
+				in.Kind = route.JSONType
+				in.Token = w.OperatedToken
 				in.Body = string(apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
 					Authority: is.Code,
 					Events: []api.Event{
@@ -115,7 +116,8 @@ func TestRedundantEvents(t *testing.T) {
 				probe := apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken}
 				probe.Body = string(is.Batch(1<<40, e))
 				number := apitest.WantProblem(t, f.Send(probe).Result(), http.StatusConflict, "wrong-number").Expected
-				in.Kind, in.Token = api.BatchType, w.OwnToken
+				in.Kind = api.BatchType
+				in.Token = w.OwnToken
 				in.Body = string(is.Batch(number, e))
 			}
 			var r api.Receipt

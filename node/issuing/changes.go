@@ -25,11 +25,15 @@ func (h *Handler) profileOf(v *registry.View, authority string) api.AuthorityPro
 	out := api.AuthorityProfile{Province: h.Province, Authority: authority, SecondOfficer: h.approvalAbove(v) > 0}
 	if own := v.Provinces[h.Province]; own != nil && own.List != nil {
 		for _, a := range own.List.Part(authority).Anchors {
-			out.Name, out.Operated = a.Name, out.Operated || a.StatusSigner == list.SignerOperator
+			out.Name = a.Name
+			out.Operated = out.Operated || a.StatusSigner == list.SignerOperator
 			out.SealMaker = out.SealMaker || a.HasRole(list.RoleSealMaker)
 		}
 		heartbeat := v.Heartbeat(own, authority)
-		out.LastBatch, out.Interval, out.AsOf, out.Overdue = own.LastBatches[authority], heartbeat.Interval, heartbeat.Latest, heartbeat.Overdue
+		out.LastBatch = own.LastBatches[authority]
+		out.Interval = heartbeat.Interval
+		out.AsOf = heartbeat.Latest
+		out.Overdue = heartbeat.Overdue
 		if i, hasInterval := own.List.HeartbeatIndex(authority); hasInterval {
 			out.Generation = own.OwnHeartbeats[i].Generation
 		}
@@ -64,7 +68,8 @@ func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct b
 	if in.Number != 0 && (!direct || key != "" || in.Revision != trust.Digest{}) {
 		return nil, trust.Refuse(trust.Malformed, "number: not allowed in a proposal, with a revision or with an %s", api.IdempotencyKey)
 	}
-	level, conditional := "", in.Revision != trust.Digest{}
+	level := ""
+	conditional := in.Revision != trust.Digest{}
 	if slices.ContainsFunc(in.Events, mayImply) {
 		level = route.Linearizable
 	}
@@ -73,7 +78,8 @@ func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct b
 		return nil, err
 	}
 	defer log.Close()
-	own, ch := h.statesOf(log, in.Authority), &change{in: in, key: key}
+	own := h.statesOf(log, in.Authority)
+	ch := &change{in: in, key: key}
 	if ch.stated, err = convertEvents(in, own.names); err != nil {
 		return nil, err
 	}
@@ -153,7 +159,9 @@ func (h *Handler) preview(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	resp, lower, total := make([]api.EventPreview, len(in.Events)), 0, 0
+	resp := make([]api.EventPreview, len(in.Events))
+	lower := 0
+	total := 0
 	for i := range resp {
 		if lower += max(statement.Version(in.Events[i].Identifier)-1, 0); lower >= statuslog.MaxEvents {
 			return statement.ErrTooMany
@@ -164,7 +172,8 @@ func (h *Handler) preview(c *route.Call) error {
 		} else if err := cmp.Or(err, c.R.Context().Err()); err != nil {
 			return err
 		}
-		resp[i].Warnings, total = translated(c, resp[i].Warnings), total+1+resp[i].Implied
+		resp[i].Warnings = translated(c, resp[i].Warnings)
+		total = total + 1 + resp[i].Implied
 	}
 	limit := h.approvalAbove(log.View)
 	for i := range resp {
@@ -174,7 +183,8 @@ func (h *Handler) preview(c *route.Call) error {
 }
 
 func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPreview, err error) {
-	own, ch := h.statesOf(log, in.Authority), &change{in: in}
+	own := h.statesOf(log, in.Authority)
+	ch := &change{in: in}
 	if ch.stated, err = convertEvents(in, own.names); err != nil {
 		return out, err
 	}
@@ -194,11 +204,14 @@ func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPr
 		}
 		out.Approval = out.Approval || state.NeedsApproval(e) || slices.ContainsFunc(entries, state.VoidFinal)
 	}
-	e, now := ch.events[0], log.Now
+	e := ch.events[0]
+	now := log.Now
 	e.Effective = cmp.Or(e.Effective, now)
 	next := statuslog.Entry{Ref: statuslog.EventRef{Position: statuslog.MaxNumber}, Authority: in.Authority, Recorded: now, Event: e}
-	out.Subject, out.Status = e.Subject, statuslog.Fold(append(slices.Clip(entries), next), max(now, e.Effective)).Status
+	out.Subject = e.Subject
+	out.Status = statuslog.Fold(append(slices.Clip(entries), next), max(now, e.Effective)).Status
 	out.Logged = slices.ContainsFunc(entries, func(l statuslog.Entry) bool { return !l.Void && l.Status == e.Status && l.Effective == e.Effective })
-	out.Implied, out.Warnings = len(ch.events)-1, ch.warnings
+	out.Implied = len(ch.events) - 1
+	out.Warnings = ch.warnings
 	return out, nil
 }

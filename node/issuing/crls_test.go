@@ -33,7 +33,8 @@ func TestOldOrForgedCRLIsRefused(t *testing.T) {
 	defer p.Close()
 	w := *apitest.Open(t)
 	w.Province = p
-	f, now := w.Front(t), trust.TimeOf(time.Now())
+	f := w.Front(t)
+	now := trust.TimeOf(time.Now())
 	request := func(number int64, made trust.Time) apitest.Request {
 		entry := certs.RevokedEntry{SerialDER: serialOf(0), Revoked: now - 1000, Reason: certs.KeyCompromise}
 		return crlRequest(t, &w, apitest.CRLsPath, w.OperatedToken, crl(number, made, entry))

@@ -60,15 +60,18 @@ func convertEvent(in *api.Event, names route.Names) (e statuslog.Event, err erro
 	if e.Status, err = parse(in.Status); err != nil {
 		return e, err
 	}
-	e.Reason, e.SourceCode = in.Reason, in.SourceCode
-	e.Expires, e.Licence = in.Expires, in.Licence
+	e.Reason = in.Reason
+	e.SourceCode = in.SourceCode
+	e.Expires = in.Expires
+	e.Licence = in.Licence
 	if in.Effective != nil {
 		// Databases export a null date as 1970-01-01. From here on zero means "now", which would reorder the event.
 		if e.Effective = *in.Effective; e.Effective.IsZero() {
 			return e, errors.New("effective is before 1970-01-02; leave it out where there is no such date")
 		}
 	}
-	e.Predecessor, e.Successor = convertLink(in.Predecessor), convertLink(in.Successor)
+	e.Predecessor = convertLink(in.Predecessor)
+	e.Successor = convertLink(in.Successor)
 	if in.Corrects != nil {
 		e.Corrects = &statuslog.EventRef{Position: in.Corrects.Position, Index: in.Corrects.Index}
 	}

@@ -38,12 +38,17 @@ type FeatureConfig struct {
 
 // Feature serves the routes of issuing authorities. At a mirror only the lookups work.
 func Feature(cfg FeatureConfig) feature.Feature {
-	c, p := Config{Records: cfg.Records}, &publication{federation: cfg.Federation}
+	c := Config{Records: cfg.Records}
+	p := &publication{federation: cfg.Federation}
 	return feature.Feature{
 		Open: func(h *feature.Host) error {
 			p.host = h
 			if h.Registry != nil {
-				c.StatusLog, c.Proposals, c.Heartbeats, c.Publication, c.Confirmations = h.Registry, h.Registry, h.Registry, p, p
+				c.StatusLog = h.Registry
+				c.Proposals = h.Registry
+				c.Heartbeats = h.Registry
+				c.Publication = p
+				c.Confirmations = p
 			}
 			return nil
 		},

@@ -17,7 +17,8 @@ import (
 
 // TestStatusOfAFile states and looks up a status by a signed range, across a rotation of the subject key.
 func TestStatusOfAFile(t *testing.T) {
-	k, file := newKeyed(t), trust.Digest{7}
+	k := newKeyed(t)
+	file := trust.Digest{7}
 	post := func(path, token string, body any) apitest.Request {
 		return apitest.Request{Method: http.MethodPost, Path: path, Kind: route.JSONType, Token: token, Body: string(apitest.Must[[]byte](t)(strictjson.Marshal(body)))}
 	}

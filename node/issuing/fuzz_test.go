@@ -16,7 +16,8 @@ import (
 
 // FuzzEvents checks that any input is either rejected or yields events with a valid kind, subject, status and time.
 func FuzzEvents(f *testing.F) {
-	handle, subject := strings.Repeat("ab", 16), strings.Repeat("ab", 32)
+	handle := strings.Repeat("ab", 16)
+	subject := strings.Repeat("ab", 32)
 	for _, event := range []string{
 		`{"handle":"` + handle + `","status":"revoked"}`,
 		`{"subject":"` + subject + `","status":"吊销","kind":"certificate","effective":"2026-01-01T00:00:00Z"}`,

@@ -30,7 +30,8 @@ func (a *countingAudit) Add(auditlog.Entry) { a.entries++ }
 func (a *countingAudit) Warnings() []string { return nil }
 
 func TestHeartbeats(t *testing.T) {
-	w, audit := newKeyed(t), new(countingAudit)
+	w := newKeyed(t)
+	audit := new(countingAudit)
 	err := w.Publish(t.Context(), func(l *list.List) {
 		for i := range l.Anchors {
 			l.Anchors[i].StatusCoverage.Interval = 3600
@@ -54,8 +55,10 @@ func TestHeartbeats(t *testing.T) {
 		return v
 	}
 	const path = "/v1/issuer-heartbeats"
-	own, operated := sign(w.OwnToken), sign(w.OperatedToken)
-	plain, signed := trusttest.Must(strictjson.Marshal(own)), trusttest.Must(own.Sign(w.Own.StatusKey))
+	own := sign(w.OwnToken)
+	operated := sign(w.OperatedToken)
+	plain := trusttest.Must(strictjson.Marshal(own))
+	signed := trusttest.Must(own.Sign(w.Own.StatusKey))
 	apitest.WantProblem(t, post(path, w.OwnToken, route.JSONType, plain).Result(), http.StatusForbidden, "unknown-key")
 	apitest.WantProblem(t, post(path, w.OwnToken, api.EnvelopeType, trusttest.Must(own.Sign(w.Own.Key))).Result(), http.StatusForbidden, "bad-signature")
 	for kind, body := range map[string][]byte{route.JSONType: plain, api.EnvelopeType: signed} {

@@ -27,7 +27,8 @@ func (h *Handler) history(c *route.Call) error {
 		return err
 	}
 	defer log.Close()
-	resp, authority := api.History{Events: []api.LoggedEvent{}}, c.Principal.Authority
+	resp := api.History{Events: []api.LoggedEvent{}}
+	authority := c.Principal.Authority
 	if err := h.identify(c, log, in, &resp); err != nil {
 		return err
 	}
@@ -46,7 +47,8 @@ func (h *Handler) history(c *route.Call) error {
 		resp.Foreign = len(others) > 0
 	}
 	resp.Revision = revisionOf(resp.Subject, entries)
-	now, subjects := log.Now, []trust.Subject{resp.Subject}
+	now := log.Now
+	subjects := []trust.Subject{resp.Subject}
 	if in.Identifier != "" { // the dispute may be under another subject key than the events
 		if subjects, err = h.Keys.Subjects(log.View, h.Province, in.Identifier); err != nil {
 			return err
@@ -78,7 +80,8 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 		named.Status = statuslog.StatusValid.String()
 		events, err := convertEvents(&api.Events{Events: []api.Event{named}}, h.Keys.Resolver(log, c.Principal.Authority))
 		if err == nil {
-			resp.Subject, resp.Identifier = events[0].Subject, in.Identifier
+			resp.Subject = events[0].Subject
+			resp.Identifier = in.Identifier
 		}
 		if statement.IsLocal(in.Identifier) {
 			resp.Warnings = translated(c, []string{statement.LocalOnly})
@@ -100,7 +103,8 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 		}
 	}
 	if !resp.Subject.IsZero() && parsed.Identifier != "" { // its events may be under an earlier subject key
-		resp.Identifier, resp.LocalNumber = identifier.Verbatim+parsed.Identifier, statement.LocalNumber(parsed.Identifier, c.Principal.Authority, parsed.Face)
+		resp.Identifier = identifier.Verbatim + parsed.Identifier
+		resp.LocalNumber = statement.LocalNumber(parsed.Identifier, c.Principal.Authority, parsed.Face)
 		resp.Subject, err = h.Keys.Resolver(log, c.Principal.Authority).Identifier(resp.Identifier)
 	}
 	return err

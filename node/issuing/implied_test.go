@@ -21,7 +21,10 @@ func TestImpliedEvents(t *testing.T) {
 	const kind = "11100000000013338W011"
 	k := newKeyed(t)
 	k.name(k.one)
-	f := k.FrontWith(t, func(c *apitest.Config) { c.SubjectKeys, c.Issuing.Proposals = heldKeys{k.one, k.two}, k.Registry })
+	f := k.FrontWith(t, func(c *apitest.Config) {
+		c.SubjectKeys = heldKeys{k.one, k.two}
+		c.Issuing.Proposals = k.Registry
+	})
 	id := func(serial string, version int) string {
 		return apitest.Must[identifier.Licence](t)(identifier.NewLicence(kind, k.Operated.Code, serial, version)).Text()
 	}
@@ -49,7 +52,8 @@ func TestImpliedEvents(t *testing.T) {
 
 	t.Run("repeated", func(t *testing.T) {
 		in := of(api.Event{Identifier: id("A", 1), Status: "valid"}, api.Event{Identifier: id("A", 3), LocalNumber: "N1", Status: "suspended"})
-		first, again := push("a", in), push("a", in)
+		first := push("a", in)
+		again := push("a", in)
 		if first.Count != 4 || again.Position != first.Position || again.Count != 4 || !slices.Equal(again.Overruled, []int{0}) {
 			t.Errorf("receipts %+v and %+v, want twice one batch of 4 events, the first overruled", first, again)
 		}
@@ -61,7 +65,8 @@ func TestImpliedEvents(t *testing.T) {
 		apitest.Read(t, f.Send(post("/v1/credentials/history", "", api.HistoryRequest{Identifier: id("B", 2)})), &history)
 		in = of(api.Event{Identifier: history.Identifier, Status: "revoked"})
 		in.Revision = history.Revision
-		first, again = push("", in), push("", in)
+		first = push("", in)
+		again = push("", in)
 		if first.Count != 2 || again.Position != first.Position {
 			t.Errorf("receipts under a revision %+v and %+v, want twice one batch of 2 events", first, again)
 		}
@@ -93,7 +98,8 @@ func TestImpliedEvents(t *testing.T) {
 	})
 
 	t.Run("a file with both names", func(t *testing.T) {
-		file, local := trust.Digest{8}, identifier.LocalName(kind, k.Operated.Code, "N3")
+		file := trust.Digest{8}
+		local := identifier.LocalName(kind, k.Operated.Code, "N3")
 		push("", of(
 			api.Event{Kind: "affirmation", File: trust.Digest{7}, Identifier: id("E", 1), Status: "valid"}, // its pin has no link
 			api.Event{Kind: "affirmation", File: file, Identifier: id("E", 1), LocalNumber: "N3", Status: "valid"},

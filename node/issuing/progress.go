@@ -69,7 +69,8 @@ func (h *Handler) progress(c *route.Call) error {
 		}
 		p := ProvinceProgress{Province: code}
 		if at, ok := confirmed[code]; ok {
-			p.Confirmed, p.Within = true, max(1, at-1000*int64(leaf.Recorded))
+			p.Confirmed = true
+			p.Within = max(1, at-1000*int64(leaf.Recorded))
 		}
 		resp.Provinces = append(resp.Provinces, p)
 	}

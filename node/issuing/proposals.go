@@ -41,7 +41,8 @@ func (h *Handler) propose(c *route.Call) error {
 	if err != nil {
 		return err
 	}
-	q.Events, q.Key = ch.events, ch.key
+	q.Events = ch.events
+	q.Key = ch.key
 	if q.Key == "" {
 		return trust.Refuse(trust.Malformed, "a proposal needs a revision or an %s", api.IdempotencyKey)
 	}

@@ -46,16 +46,20 @@ func (noConfirmations) Confirmed(context.Context, issuing.LogPrefix) (map[trust.
 }
 
 func TestInterruptedApprovalAppendsOnce(t *testing.T) {
-	w, file := newKeyed(t), filepath.Join(t.TempDir(), "access.yaml")
-	li, wang := trusttest.Must(access.AddToken(file, "li", w.Operated.Code)), trusttest.Must(access.AddToken(file, "wang", w.Operated.Code))
+	w := newKeyed(t)
+	file := filepath.Join(t.TempDir(), "access.yaml")
+	li := trusttest.Must(access.AddToken(file, "li", w.Operated.Code))
+	wang := trusttest.Must(access.AddToken(file, "wang", w.Operated.Code))
 	last := w.Registry.View().Provinces[sample.Code].List
 	err := w.Registry.PublishList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) { l.ApprovalAbove = 1 }))
 	if err != nil {
 		t.Fatal(err)
 	}
 	f := w.FrontWith(t, func(c *apitest.Config) {
-		c.Tokens, c.Issuing.StatusLog = trusttest.Must(access.OpenTokens(file)), &shakyLog{StatusLog: c.Issuing.StatusLog}
-		c.Issuing.Proposals, c.Issuing.Confirmations = w.Registry, noConfirmations{}
+		c.Tokens = trusttest.Must(access.OpenTokens(file))
+		c.Issuing.StatusLog = &shakyLog{StatusLog: c.Issuing.StatusLog}
+		c.Issuing.Proposals = w.Registry
+		c.Issuing.Confirmations = noConfirmations{}
 	})
 	get := func(path string, out any) { apitest.Read(t, f.Send(apitest.Request{Path: path, Token: li}), out) }
 	post := func(token, path string, in any) *httptest.ResponseRecorder {
@@ -77,7 +81,8 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	}
 	suspend := api.Events{Authority: in.Authority, Events: []api.Event{{Subject: &trust.Subject{1}, Status: "suspended"}, {Subject: &trust.Subject{2}, Status: "suspended"}}}
 	for n := 2; n > 0; n-- {
-		suspend.Events, previews = suspend.Events[:n], nil
+		suspend.Events = suspend.Events[:n]
+		previews = nil
 		apitest.Read(t, post(li, "/v1/status-previews", suspend), &previews)
 		if previews[0].Approval != (n > 1) {
 			t.Errorf("previews of %d suspensions = %+v, want approval above 1", n, previews)

@@ -83,11 +83,13 @@ func TestACorrectionOfAnEndStatesAnEnd(t *testing.T) {
 			t.Fatalf("%s = %d %s, want %d", key, got.Code, got.Body, want)
 		}
 	}
-	e, logged := history(handle, 1)[0], new(api.Position)
+	e := history(handle, 1)[0]
+	logged := new(api.Position)
 	end := trust.TimeOf(time.Now()) + trusttest.Day
 	e.Expires = end + trusttest.Day
 	push("renewal", e, http.StatusOK, logged)
-	e.Corrects, e.Expires = &api.Position{Position: logged.Position}, 0
+	e.Corrects = &api.Position{Position: logged.Position}
+	e.Expires = 0
 	push("without-end", e, http.StatusBadRequest, new(api.Problem))
 	e.Expires = end
 	push("with-end", e, http.StatusOK, logged)
@@ -101,7 +103,8 @@ func TestAnOverlongHistoryIsUnknown(t *testing.T) {
 	innocent, _ := w.Operated.Issue()
 	events := trusttest.Must(issuing.ConvertEvents(&api.Events{Events: history(handle, statuslog.MaxHistory+1)}, nil))
 	trusttest.Must(w.Registry.AppendEvents(t.Context(), w.Operated.Code, events))
-	v, other := apitest.Judged(f, text), apitest.Judged(f, innocent)
+	v := apitest.Judged(f, text)
+	other := apitest.Judged(f, innocent)
 	if v.Result != verdict.Indeterminate || other.Result != verdict.Valid {
 		t.Errorf("the verdicts = %s and %s, want indeterminate for the credential and valid for another", v.Result, other.Result)
 	}

@@ -48,7 +48,8 @@ func (h *Handler) statusByBody(c *route.Call) error {
 
 // lookUp responds with the status of a credential. It returns unknownProvince if the national list lacks the province.
 func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince error) (err error) {
-	subjects, kind := make([]trust.Subject, 1), statuslog.KindCredential
+	subjects := make([]trust.Subject, 1)
+	kind := statuslog.KindCredential
 	if in.File != (trust.Digest{}) {
 		kind = statuslog.KindFile
 	}
@@ -90,7 +91,8 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 	if keyed {
 		c.Audit.NoteSubjects(subjects...)
 	}
-	out, authority := api.CredentialStatus{Province: in.Province, Standing: log.Standing, NotFresh: !h.Fresh(), Overdue: log.Overdue(), Log: route.LogState(log.Province)}, ""
+	out := api.CredentialStatus{Province: in.Province, Standing: log.Standing, NotFresh: !h.Fresh(), Overdue: log.Overdue(), Log: route.LogState(log.Province)}
+	authority := ""
 	if own {
 		authority = c.Principal.Authority
 	}

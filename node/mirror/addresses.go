@@ -51,7 +51,8 @@ func (m *Mirror) fresh() bool {
 	if len(m.dirs) < len(m.cfg.Mirror.Upstreams) && m.server.Clock().Sub(m.follower.Status().Confirmed) > files.MaxSilence {
 		return false
 	}
-	state, national := m.State(), m.registry.View().National
+	state := m.State()
+	national := m.registry.View().National
 	return m.operate.Ready() && national != nil && state.LastError == "" && state.AgeSeconds <= missedHeads*int64(national.Policy.Clocks.HeadInterval) &&
 		!m.homeContradicted()
 }

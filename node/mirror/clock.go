@@ -81,9 +81,12 @@ func (w *clockWatch) contradiction() string {
 // has a usable clock, as with a directory, a head that has just arrived but looks very old is only a suspicion: the clock may be
 // ahead, or the files may have been delayed.
 func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) (contradiction, suspicion string) {
-	skew, maxHeadAge := time.Minute, time.Duration(0) // until a national list is accepted
+	// until a national list is accepted
+	skew := time.Minute
+	maxHeadAge := time.Duration(0)
 	if n := v.National; n != nil {
-		skew, maxHeadAge = time.Duration(n.Policy.Skew)*time.Second, time.Duration(n.Policy.Clocks.MaxHeadAge)*time.Second
+		skew = time.Duration(n.Policy.Skew) * time.Second
+		maxHeadAge = time.Duration(n.Policy.Clocks.MaxHeadAge) * time.Second
 	}
 	wall := now.Round(0)
 	signed := max(v.Newest, w.outvoted(trust.TimeOf(now), v, maxHeadAge))
@@ -119,7 +122,8 @@ func (w *clockWatch) outvoted(now trust.Time, v *registry.View, maxHeadAge time.
 	votes := 0
 	for _, code := range v.Codes() {
 		if w.ahead[code] > now {
-			votes, latest = votes+1, max(latest, w.ahead[code])
+			votes = votes + 1
+			latest = max(latest, w.ahead[code])
 		} else if h := v.Provinces[code].Head; h != nil && min(now, v.Newest) <= h.Issued.Add(maxHeadAge) {
 			votes--
 		}

@@ -50,7 +50,8 @@ func TestClockEvidence(t *testing.T) {
 		"fast, and the upstream is wrong": {own: day, upstream: []time.Duration{-day}, arrived: true, want: "the clock is ahead"},
 		"a slow gate":                     {own: 10 * time.Minute, arrived: true},
 	} {
-		now, status := signed.Add(c.own), files.Status{}
+		now := signed.Add(c.own)
+		status := files.Status{}
 		status.Upstreams = []files.UpstreamStatus{{Name: "a directory", Contact: now}}
 		for _, theirs := range c.upstream {
 			status.Upstreams = append(status.Upstreams, files.UpstreamStatus{Clock: signed.Add(theirs), ClockAt: now})

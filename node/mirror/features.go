@@ -99,7 +99,10 @@ func (m *Mirror) registryFeature() feature.Feature {
 
 func (m *Mirror) completeHTTP(common *route.Config, c *httpapi.Config) {
 	r := reader{m.registry, m}
-	common.Reader, common.Consistency, common.SubjectKeys, common.Fresh = r, r, m.home, m.fresh
+	common.Reader = r
+	common.Consistency = r
+	common.SubjectKeys = m.home
+	common.Fresh = m.fresh
 	c.Connections = max(limit.Memory(4096*connectionMemory, 4)/connectionMemory, 64)
 }
 

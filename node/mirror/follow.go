@@ -66,7 +66,8 @@ func (m *Mirror) sources() (all []files.Source, err error) {
 	for _, upstream := range m.cfg.Mirror.Upstreams {
 		if !config.IsAddress(upstream) {
 			dir := files.Dir(upstream)
-			all, m.dirs = append(all, dir), append(m.dirs, dir)
+			all = append(all, dir)
+			m.dirs = append(m.dirs, dir)
 			continue
 		}
 		client, err := m.client(upstream)
@@ -136,7 +137,9 @@ func (m *Mirror) markCaughtUp() error {
 
 // watchCatchUp waits for the first catch-up and reports its progress. It returns nil when ctx ends.
 func (m *Mirror) watchCatchUp(ctx context.Context) error {
-	log, reported, busy := m.server.Log, time.Now(), time.Now()
+	log := m.server.Log
+	reported := time.Now()
+	busy := time.Now()
 	for !m.caughtUp.Load() && delay.Sleep(ctx, 20*time.Millisecond) == nil {
 		status := m.follower.Status()
 		if !status.Loaded || len(status.Progress) > 0 {
@@ -173,7 +176,8 @@ func (m *Mirror) watchClock(ctx context.Context) error {
 func logProgress(log *slog.Logger, status files.Status) {
 	var have, of uint64
 	for _, p := range status.Progress {
-		have, of = have+p.Have, of+p.Of
+		have = have + p.Have
+		of = of + p.Of
 	}
 	log.Info("the mirror is fetching its first data and is not ready", "upstream", status.Source, "leaves", have, "of", of, "error", status.Error)
 }

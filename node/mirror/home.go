@@ -24,7 +24,8 @@ func (m *Mirror) homeFeature() feature.Feature {
 				return err
 			}
 			if recorder = m.openRecords(c); recorder != nil {
-				c.Records, m.verifying.Records = recorder, recorder
+				c.Records = recorder
+				m.verifying.Records = recorder
 				h.Metrics.MustRegister(recorder)
 			}
 			m.home = home.New(c)
@@ -74,6 +75,7 @@ func (m *Mirror) openRecords(link home.Config) *records.Manager {
 	if off != nil || link.Token == "" {
 		return nil
 	}
-	c.Registry, c.SendEvery = m.registry, link.Every
+	c.Registry = m.registry
+	c.SendEvery = link.Every
 	return records.Open(c)
 }

@@ -34,7 +34,8 @@ func TestFeedEndsWithItsToken(t *testing.T) {
 	tokens.Set(access.Source{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.OwnToken))})
 	f := w.FrontWith(t, func(c *apitest.Config) {
 		apitest.With(t, feed.Feature(), w.Host())(c)
-		c.Tokens, c.Reader = tokens, polledReader{c.Reader, func() { tokens.Set(access.Source{}, nil) }}
+		c.Tokens = tokens
+		c.Reader = polledReader{c.Reader, func() { tokens.Set(access.Source{}, nil) }}
 	})
 	page := api.Page{More: true}
 	for page.More {
@@ -92,7 +93,8 @@ type countingAudit struct {
 func (a *countingAudit) Add(auditlog.Entry) { a.entries++ }
 
 func TestEmptyPollsAreNotAudited(t *testing.T) {
-	w, audit := apitest.Open(t), new(countingAudit)
+	w := apitest.Open(t)
+	audit := new(countingAudit)
 	_, handle := apitest.Issue(t, w.Operated)
 	if _, err := w.SetStatus(t.Context(), w.Operated, statuslog.StatusRevoked, handle); err != nil {
 		t.Fatal(err)

@@ -14,8 +14,10 @@ import (
 func TestADownloadResumesFromAnotherSource(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.grow(w.a, 16) // with the first leaf: one subtree of 16 leaves in four runs, and one leaf
-		m, link := w.site(), new(tap)
-		f, runs := m.follower(link), 0
+		m := w.site()
+		link := new(tap)
+		f := m.follower(link)
+		runs := 0
 		link.set(w.origin.publisher, func(_ context.Context, name string, raw []byte) ([]byte, error) {
 			if strings.HasPrefix(name, string(w.a.Code)+"-2-") {
 				runs++

@@ -18,7 +18,9 @@ import (
 
 func TestChangesPassAlongAChain(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		city, county, link := w.site(), w.site(), new(tap)
+		city := w.site()
+		county := w.site()
+		link := new(tap)
 		f := city.follow(w.origin.publisher)
 		county.follow(link.set(city.publisher, nil))
 		w.await("the base", 10*time.Second, county.has(w.a, w.b))
@@ -47,7 +49,8 @@ func TestChangesPassAlongAChain(t *testing.T) {
 
 func TestHeadsThatPinNothingNewShareADelta(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		m, link := w.site(), new(tap).set(w.origin.publisher, nil)
+		m := w.site()
+		link := new(tap).set(w.origin.publisher, nil)
 		m.follow(link)
 		w.await("the base", 5*time.Second, m.has(w.a, w.b))
 		for range 10 {
@@ -106,7 +109,8 @@ func TestEverySizeContinuesEveryOther(t *testing.T) {
 // The subtrees of a base may arrive after deltas whose own subtrees never will.
 func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		dir, m := new(memoryDir), w.site()
+		dir := new(memoryDir)
+		m := w.site()
 		dir.put(w, true)
 		link := new(tap).set(dir, func(_ context.Context, name string, raw []byte) ([]byte, error) {
 			if strings.HasSuffix(name, ".log") {
@@ -127,7 +131,8 @@ func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
 
 func TestAGapEndsWithTheNextBase(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		dir, m := new(memoryDir), w.site()
+		dir := new(memoryDir)
+		m := w.site()
 		dir.put(w, true)
 		m.follow(dir)
 		w.revoke(w.a, "lost")
@@ -149,7 +154,10 @@ func TestAGapEndsWithTheNextBase(t *testing.T) {
 
 func TestTheLogGrowsWhileAway(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		month, hour, present, interrupted := w.site(), w.site(), w.site(), w.site()
+		month := w.site()
+		hour := w.site()
+		present := w.site()
+		interrupted := w.site()
 		w.check(month.once(w.origin.publisher))
 		w.check(interrupted.AcceptNational(t.Context(), w.Raws()))
 		w.check(interrupted.StageLeaves(t.Context(), w.a.sign()))
@@ -188,8 +196,15 @@ func TestANewEpochWhileAway(t *testing.T) {
 		w.skipped.Add(29 * day)
 		w.a.Restart()
 		w.a.position = 0
-		w.nextEntry(w.a, func(e *national.Province) { e.Epoch, e.LogState = 2, &national.LogState{Root: w.a.Tree.Root()} })
-		w.a.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
+		w.nextEntry(w.a, func(e *national.Province) {
+			e.Epoch = 2
+			e.LogState = &national.LogState{Root: w.a.Tree.Root()}
+		})
+		w.a.NextList(func(l *list.List) {
+			l.Epoch = 2
+			l.Number = 1
+			l.Previous = trust.Digest{}
+		})
 		w.revoke(w.a, "again")
 
 		withoutTruncated := new(tap).set(w.origin.publisher, func(_ context.Context, _ string, raw []byte) ([]byte, error) {
@@ -211,7 +226,8 @@ func TestANewEpochWhileAway(t *testing.T) {
 		}
 
 		// A source that omits the events does not end the doubt while another has reported them, or has yet to answer.
-		omitting, witness := new(tap).set(w.origin.publisher, forging(func(p *delta.Province) { p.Truncated = nil })), new(tap).set(new(memoryDir), nil)
+		omitting := new(tap).set(w.origin.publisher, forging(func(p *delta.Province) { p.Truncated = nil }))
+		witness := new(tap).set(new(memoryDir), nil)
 		away.follow(witness, omitting)
 		for _, answer := range []files.Source{new(memoryDir), w.origin.publisher} {
 			witness.set(answer, nil)

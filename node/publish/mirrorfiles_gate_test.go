@@ -39,7 +39,8 @@ func newBorder(t *testing.T) *border {
 	b := &border{t: t, world: consensustest.New(), began: time.Now(), out: t.TempDir(), in: t.TempDir()}
 	b.province = b.world.Provinces[consensustest.Own]
 	b.province.NextList(nil)
-	b.outer, b.inner = b.open(), b.open()
+	b.outer = b.open()
+	b.inner = b.open()
 	b.check(b.outer.AcceptNational(t.Context(), b.world.Raws()))
 	b.revoke(21)
 	b.publisher = files.NewPublisher(files.PublisherConfig{Registry: mirrorfiles.Store(b.outer.Source), Clock: b.now})
@@ -88,14 +89,17 @@ func (b *border) follower(dir *files.Directory) *files.Follower {
 }
 
 func (b *border) gate(cfg filestest.GateConfig) (g *filestest.Gate, stop func()) {
-	cfg.From, cfg.To = b.out, b.in
+	cfg.From = b.out
+	cfg.To = b.in
 	g = filestest.NewGate(cfg)
 	return g, b.start(func(ctx context.Context) error { return g.Run(ctx, time.Second) })
 }
 
 // revoke gives the outer registry n more batches.
 func (b *border) revoke(n int) {
-	p, now, from := b.province, trust.TimeOf(b.now()), len(b.province.Leaves)
+	p := b.province
+	now := trust.TimeOf(b.now())
+	from := len(b.province.Leaves)
 	for i := from; i < from+n; i++ {
 		p.Append(now, p.Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))))
 	}
@@ -139,7 +143,8 @@ func TestCopiesFillAnEmptyDirectory(t *testing.T) {
 		time.Sleep(time.Second)
 		size := bytesIn(b.out)
 		time.Sleep(time.Minute)
-		got, most := bytesIn(b.out)-size, rate*60+size
+		got := bytesIn(b.out) - size
+		most := rate*60 + size
 		if got == 0 || got > most {
 			t.Errorf("copies of %d bytes in a minute, want 1 to %d", got, most)
 		}
@@ -207,7 +212,8 @@ func TestForgedBaseDoesNotLast(t *testing.T) {
 			b := newBorder(t)
 			pointer := trusttest.Must(delta.ReadPointer(trusttest.Must(b.publisher.Fetch(t.Context(), delta.PointerName))))
 			forged := trusttest.Must(delta.ReadManifest(trusttest.Must(b.publisher.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.Base)))))
-			forged.Number, forged.Written = 1<<50, forged.Written+1<<30
+			forged.Number = 1 << 50
+			forged.Written = forged.Written + 1<<30
 			if !sameSeries {
 				forged.Series = delta.Series{1}
 			}

@@ -50,7 +50,10 @@ func TestAChangedDeltaIsMadeUpFor(t *testing.T) {
 				leaf[len(leaf)/2] ^= 1
 			}
 		}),
-		"no leaves, but it says all": forging(func(p *delta.Province) { p.From, p.Leaves = p.From+uint64(len(p.Leaves)), nil }),
+		"no leaves, but it says all": forging(func(p *delta.Province) {
+			p.From = p.From + uint64(len(p.Leaves))
+			p.Leaves = nil
+		}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
@@ -85,7 +88,9 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				m, bad, good := w.site(), (&tap{name: "bad"}).set(w.origin.publisher, test.lie), (&tap{name: "good"}).set(new(memoryDir), nil)
+				m := w.site()
+				bad := (&tap{name: "bad"}).set(w.origin.publisher, test.lie)
+				good := (&tap{name: "good"}).set(new(memoryDir), nil)
 				f := m.follow(bad, good)
 				pass(time.Second)
 				got := f.Status().Upstreams[0].Error
@@ -152,7 +157,8 @@ func (s *stalling) Fetch(ctx context.Context, name string) ([]byte, error) {
 
 func TestOldDataChangesNothing(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		old, m := new(memoryDir), w.site()
+		old := new(memoryDir)
+		m := w.site()
 		old.put(w, true)
 		pass(2 * time.Minute)
 		w.nextEntry(w.a, func(*national.Province) {})
@@ -201,13 +207,17 @@ func TestForksAreProvedAndPassedOn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				twin, m := w.site(), w.site()
+				twin := w.site()
+				m := w.site()
 				w.check(twin.once(w.origin.publisher))
-				other, tree := *w.a.Province, w.a.Tree.Clone()
+				other := *w.a.Province
+				tree := w.a.Tree.Clone()
 				w.revoke(w.a, "a", "b", "c", "d")
 				w.check(m.once(w.origin.publisher))
 
-				other.Tree, other.Leaves, other.Heads = tree, slices.Clone(other.Leaves), slices.Clone(w.a.Heads)
+				other.Tree = tree
+				other.Leaves = slices.Clone(other.Leaves)
+				other.Heads = slices.Clone(w.a.Heads)
 				p := &province{w: w, Province: &other, position: 1}
 				fork(w, p)
 				for _, handle := range []string{"a", "b", "x", "d", "e"} {
@@ -231,7 +241,9 @@ func TestForksAreProvedAndPassedOn(t *testing.T) {
 
 func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		twin, m, behind := w.site(), w.site(), w.site()
+		twin := w.site()
+		m := w.site()
+		behind := w.site()
 		w.nextEntry(w.a, func(*national.Province) {})
 		rival := w.Rival(func(l *national.List) { l.NextUpdate++ })
 		w.check(twin.AcceptNational(t.Context(), [][]byte{w.Chain[0].Raw, rival.Raw, w.Successor(rival, nil).Raw}))
@@ -248,11 +260,13 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 
 func TestAForgedBaseDoesNotHoldTheFollower(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		dir, m := new(memoryDir), w.site()
+		dir := new(memoryDir)
+		m := w.site()
 		dir.put(w, true)
 		pointer := must(delta.ReadPointer(must(dir.Fetch(t.Context(), delta.PointerName))))
 		base := must(delta.ReadManifest(must(dir.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.Base)))))
-		base.Number, pointer.Base = 1<<50, 1<<50
+		base.Number = 1 << 50
+		pointer.Base = 1 << 50
 		dir.files.Store(base.Name(), base.Marshal())
 		dir.files.Store(delta.PointerName, pointer.Marshal())
 		m.follow(dir)

@@ -19,7 +19,8 @@ import (
 )
 
 func serve(t *testing.T, w *apitest.World, followers *[]string) *apitest.Front {
-	service, host := mirrorfiles.Feature(), w.Host()
+	service := mirrorfiles.Feature()
+	host := w.Host()
 	host.Config.API.Followers = followers
 	host.Settings = apitest.Must[*livesettings.Store](t)(livesettings.Open(host.Config, nil, nil))
 	f := w.FrontWith(t, apitest.With(t, service, host))
@@ -46,7 +47,8 @@ func TestWhoMayRead(t *testing.T) {
 	} {
 		f := serve(t, w, test.followers)
 		for name, want := range map[string]int{delta.PointerName: http.StatusOK, "other": http.StatusNotFound} {
-			r, out := httptest.NewRequest(http.MethodGet, files.Path+name, nil), httptest.NewRecorder()
+			r := httptest.NewRequest(http.MethodGet, files.Path+name, nil)
+			out := httptest.NewRecorder()
 			r.RemoteAddr = test.from + ":1"
 			if test.token != "" {
 				r.Header.Set("Authorization", "Bearer "+test.token)
@@ -76,7 +78,8 @@ func TestAnUnknownProxyOpensNothing(t *testing.T) {
 		{"10.0.0.1", "X-Forwarded-For", "10.0.0.2, 192.0.2.1, 10.0.0.2", http.StatusUnauthorized},
 		{"10.0.0.1", "X-Forwarded-For", "10.0.0.2", http.StatusOK},
 	} {
-		r, out := httptest.NewRequest(http.MethodGet, files.Path+delta.PointerName, nil), httptest.NewRecorder()
+		r := httptest.NewRequest(http.MethodGet, files.Path+delta.PointerName, nil)
+		out := httptest.NewRecorder()
 		r.RemoteAddr = test.from + ":1"
 		r.Header.Set(test.header, test.value)
 		f.ServeHTTP(out, trusted.Resolve(r))
@@ -88,7 +91,8 @@ func TestAnUnknownProxyOpensNothing(t *testing.T) {
 
 func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 	w := apitest.Open(t)
-	open, closed := serve(t, w, &[]string{"0.0.0.0/0"}), serve(t, w, &[]string{})
+	open := serve(t, w, &[]string{"0.0.0.0/0"})
+	closed := serve(t, w, &[]string{})
 	get := func(f *apitest.Front, name string, status int, cache string) []byte {
 		t.Helper()
 		out := f.Send(apitest.Request{Path: files.Path + name, Token: w.OwnToken})

@@ -52,7 +52,8 @@ type province struct {
 func inWorld(t *testing.T, test func(*testing.T, *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{World: consensustest.New(), t: t}
-		w.a, w.b = &province{w: w, Province: w.Provinces[consensustest.Own]}, &province{w: w, Province: w.Provinces[consensustest.Foreign]}
+		w.a = &province{w: w, Province: w.Provinces[consensustest.Own]}
+		w.b = &province{w: w, Province: w.Provinces[consensustest.Foreign]}
 		w.origin = w.site()
 		w.check(w.origin.AcceptNational(t.Context(), w.Raws()))
 		for _, p := range []*province{w.a, w.b} {
@@ -110,7 +111,8 @@ func pass(d time.Duration) {
 func (p *province) log(events ...statuslog.Event) {
 	leaf := statuslog.Leaf{Position: p.position, Recorded: p.w.now(), Signed: p.Batch(p.position+1, events...)}
 	raw := leaf.Marshal()
-	p.position, p.Leaves = p.position+1, append(p.Leaves, raw)
+	p.position = p.position + 1
+	p.Leaves = append(p.Leaves, raw)
 	p.Tree.Append(raw)
 }
 
@@ -136,7 +138,8 @@ func (w *world) grow(p *province, batches int) {
 		events := make([]statuslog.Event, 1000)
 		for i := range events {
 			events[i] = consensustest.Revoked(fmt.Sprint(p.position, "-", i))
-			events[i].Reason, events[i].SourceCode = strings.Repeat("r", statuslog.MaxReasonBytes), strings.Repeat("s", statuslog.MaxSourceCodeBytes)
+			events[i].Reason = strings.Repeat("r", statuslog.MaxReasonBytes)
+			events[i].SourceCode = strings.Repeat("s", statuslog.MaxSourceCodeBytes)
 		}
 		p.log(events...)
 	}
@@ -222,7 +225,9 @@ func (t *tap) String() string { return t.name }
 func (t *tap) set(from files.Source, change func(ctx context.Context, name string, raw []byte) ([]byte, error)) *tap {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.from, t.change, t.fetched = from, change, nil
+	t.from = from
+	t.change = change
+	t.fetched = nil
 	return t
 }
 
@@ -275,7 +280,8 @@ func (s *memoryDir) Fetch(_ context.Context, name string) ([]byte, error) {
 // put copies the publisher's newest delta, or its newest base and the pointer, with their parts.
 func (s *memoryDir) put(w *world, base bool) {
 	pass(3 * time.Second)
-	ctx, from := w.t.Context(), w.origin.publisher
+	ctx := w.t.Context()
+	from := w.origin.publisher
 	pointer := must(from.Fetch(ctx, delta.PointerName))
 	p := must(delta.ReadPointer(pointer))
 	name := delta.DeltaName(p.Series, p.Base)

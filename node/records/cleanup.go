@@ -66,7 +66,8 @@ func (m *Manager) remove(ctx context.Context, p row.Partition, selects func(loca
 }
 
 func (m *Manager) expire(ctx context.Context) (err error) {
-	usage, last := m.store.Usage(), map[row.Kind]row.Day{}
+	usage := m.store.Usage()
+	last := map[row.Kind]row.Day{}
 	maps.DeleteFunc(usage, func(s local.Share, _ local.Usage) bool { return s.Day.Last() >= m.start(s.Kind) })
 	for s := range usage {
 		last[s.Kind] = max(last[s.Kind], s.Day)
@@ -116,7 +117,9 @@ func (m *Manager) shrink(ctx context.Context, kind row.Kind) error {
 
 // oldestOfLargest returns the oldest share of the sender with the most bytes of a kind, and the bytes of all senders.
 func oldestOfLargest(usage map[local.Share]local.Usage, kind row.Kind) (_ local.Share, total int64) {
-	sizes, oldest, largest := map[string]int64{}, map[string]local.Share{}, ""
+	sizes := map[string]int64{}
+	oldest := map[string]local.Share{}
+	largest := ""
 	for s, u := range usage {
 		if s.Kind != kind {
 			continue
@@ -124,7 +127,8 @@ func oldestOfLargest(usage map[local.Share]local.Usage, kind row.Kind) (_ local.
 		if was, seen := oldest[s.Sender]; !seen || s.Day < was.Day {
 			oldest[s.Sender] = s
 		}
-		sizes[s.Sender], total = sizes[s.Sender]+u.Bytes, total+u.Bytes
+		sizes[s.Sender] = sizes[s.Sender] + u.Bytes
+		total = total + u.Bytes
 		if sizes[s.Sender] > sizes[largest] {
 			largest = s.Sender
 		}

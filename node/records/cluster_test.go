@@ -66,7 +66,9 @@ func (c *testCluster) join(id string) {
 func (c *testCluster) start(id string) {
 	c.disks[id] = cmp.Or(c.disks[id], vfs.NewCrashableMem())
 	d := open(c.t, c.own, func(cfg *Config) {
-		cfg.Node, cfg.FS, cfg.Members = id, c.disks[id], member{c, id}
+		cfg.Node = id
+		cfg.FS = c.disks[id]
+		cfg.Members = member{c, id}
 		c.change(cfg)
 	})
 	c.locked(func() { c.running[id] = d })
@@ -148,8 +150,10 @@ func wantAll(t *testing.T, a Answer, n int) {
 
 func TestQueryAsksAllMembers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, then := startCluster(t, sh, nil, asIs), present()-9*aDay
-		a, b := c.at("a"), c.at("b")
+		c := startCluster(t, sh, nil, asIs)
+		then := present() - 9*aDay
+		a := c.at("a")
+		b := c.at("b")
 		a.receive(told(zj, one, 1, then))
 		c.at("c").receive(told(zj, one, 1, then)) // its sender had no response
 		b.Judged(judged(sh, one, verdict.Valid), "")
@@ -171,7 +175,8 @@ func TestQueryAsksAllMembers(t *testing.T) {
 // The node loses its disk right after it has acknowledged a late record. The other provinces learn of its last verdicts.
 func TestLostDisk(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		lists, abroad := new(founding), open(t, zj, asIs)
+		lists := new(founding)
+		abroad := open(t, zj, asIs)
 		c := startCluster(t, sh, &provinces{at: map[trust.Province]*testManager{zj: abroad}}, func(c *Config) { c.Registry = lists })
 		lists.Store(true)
 		later(time.Hour)
@@ -214,7 +219,8 @@ func wantHoldsRecords(t *testing.T, err error, remedy string) {
 
 func TestRemovalSaysWhatItLoses(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		lists, abroad := new(founding), open(t, zj, asIs)
+		lists := new(founding)
+		abroad := open(t, zj, asIs)
 		to := &provinces{at: map[trust.Province]*testManager{zj: abroad}, err: errors.New("out of reach")}
 		c := startCluster(t, sh, to, func(c *Config) { c.Registry = lists })
 		lists.Store(true)
@@ -254,7 +260,8 @@ func TestRemovalSaysWhatItLoses(t *testing.T) {
 // The members believe that the node takes nothing until its handover expires, so it must not.
 func TestCutOffAfterTheHandover(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c, refusal := startCluster(t, sh, nil, asIs), errors.New("no quorum")
+		c := startCluster(t, sh, nil, asIs)
+		refusal := errors.New("no quorum")
 		err := c.at("a").HandOver(t.Context(), "c", false, func() error {
 			c.isolate("c", true)
 			return refusal
@@ -295,10 +302,11 @@ func TestBackupHasTheQueriesOfAllMembers(t *testing.T) {
 		for range 2 {
 			trusttest.Must(0, Restore(cfg, bytes.NewReader(file.Bytes())))
 		}
-		restored, rows := open(t, sh, func(c *Config) {
+		restored := open(t, sh, func(c *Config) {
 			listed(c)
 			c.FS = cfg.FS
-		}), int64(0)
+		})
+		rows := int64(0)
 		for _, usage := range restored.store.Usage() {
 			rows += usage.Rows
 		}
@@ -336,8 +344,10 @@ func TestFloodOfGaps(t *testing.T) {
 
 func TestOutgoingIsBounded(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		home, abroad := open(t, sh, asIs), open(t, zj, func(c *Config) { c.MaxBytes = 4 << 10 })
-		to, then := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}, present()
+		home := open(t, sh, asIs)
+		abroad := open(t, zj, func(c *Config) { c.MaxBytes = 4 << 10 })
+		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
+		then := present()
 		abroad.run(to)
 		for range 500 {
 			abroad.Judged(judged(sh, one, verdict.Valid), "")

@@ -17,7 +17,8 @@ const (
 	// moveInterval is how often a node moves its rows to the database.
 	moveInterval = 5 * time.Second
 	// connectWithin and writeWithin bound the calls, so that a database that hangs counts as failing.
-	connectWithin, writeWithin = 10 * time.Second, time.Minute
+	connectWithin = 10 * time.Second
+	writeWithin   = time.Minute
 )
 
 // moved is what a store remembers of the rows that it has deleted because the database had them.
@@ -46,7 +47,8 @@ func (m *Manager) moveAndReport(ctx context.Context) {
 		m.cfg.Logger.Warn("PostgreSQL fails; the records of use wait on the nodes", "error", err)
 	}
 	m.changed = m.changed || (err == nil && !m.database.reached) // the flush updates State
-	m.database.err, m.database.reached = err, m.database.reached || err == nil
+	m.database.err = err
+	m.database.reached = m.database.reached || err == nil
 }
 
 // move writes this node's rows to the database and deletes them here, the newest partition first. It starts no further partition after
@@ -117,7 +119,8 @@ func (m *Manager) moveGroup(ctx context.Context, p row.Partition, uses []wire.Us
 
 // saveMoved changes m.moved. The store makes that durable no later than the deletion of the rows, which follows.
 func (m *Manager) saveMoved(change func(*moved)) error {
-	next, since := moved{Writes: m.moved.Writes, Days: map[row.Day]int64{}}, m.start(row.Gaps)
+	next := moved{Writes: m.moved.Writes, Days: map[row.Day]int64{}}
+	since := m.start(row.Gaps)
 	maps.Copy(next.Days, m.moved.Days)
 	change(&next)
 	maps.DeleteFunc(next.Days, func(day row.Day, _ int64) bool { return day.Last() < since })

@@ -206,7 +206,8 @@ func TestRetention(t *testing.T) {
 		later(200 * 24 * time.Hour)
 		d := open(t, sh, asIs)
 		now := trust.TimeOf(time.Now())
-		old, recent := told(zj, one, 1, d.Since()), told(zj, one, 2, now)
+		old := told(zj, one, 1, d.Since())
+		recent := told(zj, one, 2, now)
 		if _, err := d.Receive(t.Context(), []wire.Use{old, recent}); err != nil {
 			t.Fatal(err)
 		}

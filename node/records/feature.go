@@ -68,8 +68,13 @@ func (m *Manager) openAtNode(h *feature.Host) error {
 	if c.Database, err = databaseOf(h); err != nil {
 		return fmt.Errorf("records.postgres: %w", err)
 	}
-	c.Own, c.Node, c.Joined, c.SendEvery = h.Config.Code(), h.Config.Node, h.Config.Self().Joined, time.Duration(h.Config.Federation.Exchange)
-	c.Registry, c.Members, c.ClockInDoubt = h.Published, h.Members, h.Registry.ClockInDoubt
+	c.Own = h.Config.Code()
+	c.Node = h.Config.Node
+	c.Joined = h.Config.Self().Joined
+	c.SendEvery = time.Duration(h.Config.Federation.Exchange)
+	c.Registry = h.Published
+	c.Members = h.Members
+	c.ClockInDoubt = h.Registry.ClockInDoubt
 	m.open(c)
 	if err := h.Metrics.Register(m); err != nil {
 		return errors.Join(err, m.Close())

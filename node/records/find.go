@@ -43,7 +43,8 @@ func (m *Manager) held(ctx context.Context, q wire.UseQuery) (row.Found, error) 
 	}
 	m.noteRemovals()
 	m.mu.Lock()
-	losses, expired := maps.Clone(m.losses), maps.Clone(m.expired)
+	losses := maps.Clone(m.losses)
+	expired := maps.Clone(m.expired)
 	m.mu.Unlock()
 	maps.DeleteFunc(losses, func(l loss, _ period) bool { return l.home != q.Home })
 	search := m.search(q)
@@ -68,7 +69,9 @@ func (m *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error)
 	}
 	defer done()
 	search := m.search(q)
-	q, a.Since, a.QueriesSince = search.Query, search.Since, m.start(row.Queries)
+	q = search.Query
+	a.Since = search.Since
+	a.QueriesSince = m.start(row.Queries)
 
 	bounded, cancel := context.WithTimeout(ctx, findWithin)
 	defer cancel()
@@ -90,7 +93,8 @@ func (m *Manager) Find(ctx context.Context, q wire.UseQuery) (a Answer, _ error)
 	}
 
 	slices.Sort(missing)
-	a.Uses, a.Missing = row.Newest(a.Uses, q.Limit), missing
+	a.Uses = row.Newest(a.Uses, q.Limit)
+	a.Missing = missing
 	within := period{q.From, q.Before.Time()}
 	if q.Before == wire.UsesUntil(within.until-1) {
 		within.until--
@@ -138,7 +142,8 @@ func (m *Manager) unaccounted(missing []string) (gaps []api.UseGap) {
 	cause := gapLost
 	for _, id := range missing {
 		last := m.others[id] // zero for the database and for a node that was never heard, which may have anything
-		gaps, cause = append(gaps, api.UseGap{From: last.from(m.cfg.Own), Until: m.now(), Cause: gapUnavailable}), gapUnavailable
+		gaps = append(gaps, api.UseGap{From: last.from(m.cfg.Own), Until: m.now(), Cause: gapUnavailable})
+		cause = gapUnavailable
 	}
 	if m.since > 0 {
 		gaps = append(gaps, api.UseGap{Until: m.since, Cause: cause})

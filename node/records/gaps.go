@@ -77,7 +77,8 @@ func gapRecord(verifier, home trust.Province, p period, cause string) wire.Use {
 
 // gapIn reads the record of a gap. What it does not understand is lost until the end of the day.
 func gapIn(u *wire.Use) (p period, cause string) {
-	p, cause = period{u.Time, row.DayOf(u.Time).Last()}, gapLost
+	p = period{u.Time, row.DayOf(u.Time).Last()}
+	cause = gapLost
 	if _, r := mirrorIn(u); len(r) == 2 {
 		if slices.Contains([]string{gapCrash, gapNotWritten, gapNotDelivered, gapMisdated, gapEvicted}, r[0]) {
 			cause = r[0]
@@ -139,7 +140,8 @@ func (m *Manager) bounded(u wire.Use) wire.Use {
 // joinGaps returns the gaps within a period, the newest first. It joins those of one province and cause that touch.
 func joinGaps(gaps []api.UseGap, within period) []api.UseGap {
 	for i, g := range gaps {
-		gaps[i].From, gaps[i].Until = max(g.From, within.from), min(g.Until, within.until)
+		gaps[i].From = max(g.From, within.from)
+		gaps[i].Until = min(g.Until, within.until)
 	}
 	gaps = slices.DeleteFunc(gaps, func(g api.UseGap) bool { return g.From > g.Until })
 	slices.SortFunc(gaps, func(a, b api.UseGap) int {

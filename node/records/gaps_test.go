@@ -17,8 +17,10 @@ import (
 
 func TestSenderKeepsLessThanTheHome(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		home, abroad := open(t, sh, asIs), open(t, zj, func(c *Config) { c.Keep = 5 * time.Minute })
-		to, then := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}, present()
+		home := open(t, sh, asIs)
+		abroad := open(t, zj, func(c *Config) { c.Keep = 5 * time.Minute })
+		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
+		then := present()
 		abroad.run(to)
 		abroad.Judged(judged(sh, one, verdict.Valid), "")
 		later(3 * cleanupInterval)
@@ -34,7 +36,8 @@ func TestSenderKeepsLessThanTheHome(t *testing.T) {
 func TestDoubtedClockDeletesNothing(t *testing.T) {
 	d := open(t, sh, asIs)
 	d.receive(told(zj, one, 1, present()))
-	d.cfg.Clock, d.cfg.ClockInDoubt = func() time.Time { return time.Now().AddDate(1, 0, 0) }, func() bool { return true }
+	d.cfg.Clock = func() time.Time { return time.Now().AddDate(1, 0, 0) }
+	d.cfg.ClockInDoubt = func() bool { return true }
 	d.cleanup()
 	if _, err := d.Receive(t.Context(), []wire.Use{told(zj, one, 2, present())}); !errors.Is(err, wire.ErrBusy) {
 		t.Errorf("Receive = %v, want %v", err, wire.ErrBusy)
@@ -65,7 +68,8 @@ func TestDiskIsSetBack(t *testing.T) {
 }
 
 func TestMirrorNamesOnlyItsOwnGaps(t *testing.T) {
-	d, then := open(t, sh, asIs), present()-aDay
+	d := open(t, sh, asIs)
+	then := present() - aDay
 	d.cfg.Registry = twoProvinces{}
 	trusttest.Must(d.FromMirror("pudong", d.gap(sh, sh, period{then, then}, gapLost)))
 	if a := d.find(one); !a.names(sh, then, "") || a.names(zj, then, "") {
@@ -75,8 +79,12 @@ func TestMirrorNamesOnlyItsOwnGaps(t *testing.T) {
 
 // A damaged block of Pebble costs the store, and leaves a gap. Not in a bubble: a failed store is never closed.
 func TestDamagedBlock(t *testing.T) {
-	fs, now := vfs.NewCrashableMem(), present()
-	d := open(t, sh, func(c *Config) { c.FS, c.Logger = fs, discard })
+	fs := vfs.NewCrashableMem()
+	now := present()
+	d := open(t, sh, func(c *Config) {
+		c.FS = fs
+		c.Logger = discard
+	})
 	d.receive(told(zj, one, 2, now))
 	d.close()
 	open(t, sh, func(c *Config) { c.FS = fs }).close() // turns the write-ahead log into a table
@@ -89,7 +97,8 @@ func TestDamagedBlock(t *testing.T) {
 	}
 	open(t, sh, func(c *Config) {
 		listed(c)
-		c.FS, c.Logger = fs, discard
+		c.FS = fs
+		c.Logger = discard
 	}).find(one)
 	again := open(t, sh, func(c *Config) {
 		listed(c)

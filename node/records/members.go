@@ -138,7 +138,8 @@ func (m *Manager) note(s summary) {
 		m.loseStore(&was)
 	}
 	m.changed = m.changed || was.Run != s.Run || s.Since < m.since || s.from(m.cfg.Own) < was.from(m.cfg.Own)
-	m.others[s.Node], m.since = s, min(m.since, s.Since)
+	m.others[s.Node] = s
+	m.since = min(m.since, s.Since)
 }
 
 // heard returns the ids of the nodes whose summaries this node has.
@@ -206,8 +207,10 @@ func (m *Manager) serveUses(ctx context.Context, r usesRequest) (response usesRe
 // exchange sends this node's summary and a query, which may be nil, to all other members at once. It notes their summaries, and returns
 // their responses and the ids of those that gave none.
 func (m *Manager) exchange(ctx context.Context, q *wire.UseQuery) (responses map[string]usesResponse, missing []string) {
-	request, ids := usesRequest{Summary: m.summary(), Query: q}, m.otherIDs()
-	all, errs := make([]usesResponse, len(ids)), make([]error, len(ids))
+	request := usesRequest{Summary: m.summary(), Query: q}
+	ids := m.otherIDs()
+	all := make([]usesResponse, len(ids))
+	errs := make([]error, len(ids))
 	var group sync.WaitGroup
 	for i, id := range ids {
 		group.Go(func() { all[i], errs[i] = transport.Ask[usesResponse](ctx, m.cfg.Members, id, callUses, request) })

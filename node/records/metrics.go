@@ -70,12 +70,15 @@ var gauges = map[*prometheus.Desc]func(*api.RecordsState) int64{
 // State describes this node's records, as they were a few seconds ago.
 func (m *Manager) State() api.RecordsState {
 	s := *m.metrics.stock.Load()
-	s.MaxBytes, s.Database = m.cfg.MaxBytes, m.cfg.Database != nil
-	s.KeepDays, s.KeepQueriesDays = int64(m.retention(row.Verdicts)/(24*time.Hour)), int64(m.retention(row.Queries)/(24*time.Hour))
+	s.MaxBytes = m.cfg.MaxBytes
+	s.Database = m.cfg.Database != nil
+	s.KeepDays = int64(m.retention(row.Verdicts) / (24 * time.Hour))
+	s.KeepQueriesDays = int64(m.retention(row.Queries) / (24 * time.Hour))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if d := m.database; d.err != nil {
-		s.DatabaseError, s.FailingSeconds = d.err.Error(), int64(time.Since(d.failing).Seconds())+1
+		s.DatabaseError = d.err.Error()
+		s.FailingSeconds = int64(time.Since(d.failing).Seconds()) + 1
 	}
 	return s
 }
@@ -92,7 +95,10 @@ func (m *Manager) measure() (oldest map[trust.Province]trust.Time, _ error) {
 	reached := m.database.reached
 	m.mu.Unlock()
 	var s api.RecordsState
-	now, busiest, daily, toMove := m.now(), int64(0), map[row.Day]int64{}, map[row.Day]bool{}
+	now := m.now()
+	busiest := int64(0)
+	daily := map[row.Day]int64{}
+	toMove := map[row.Day]bool{}
 	for share, usage := range m.store.Usage() {
 		note(m.cfg.Own, usage.Oldest)
 		s.Bytes += usage.Bytes
@@ -141,7 +147,8 @@ func (m *Manager) Collect(to chan<- prometheus.Metric) {
 
 // waiting returns the age in seconds of the oldest undelivered record of each province.
 func (m *Manager) waiting() map[trust.Province]int64 {
-	now, ages := m.now(), map[trust.Province]int64{}
+	now := m.now()
+	ages := map[trust.Province]int64{}
 	for home, oldest := range m.summary().Oldest {
 		if home != m.cfg.Own {
 			ages[home] = int64(now - oldest)

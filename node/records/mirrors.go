@@ -38,7 +38,8 @@ func (m *Manager) FromMirror(name string, uses []wire.Use) (int, error) {
 			continue
 		}
 		id := sm3.Sum(append(u.ID[:], name...)) // with an id of its choice, a mirror could replace the record of another
-		u.ID, u.Verifier = [16]byte(id[:]), m.cfg.Own
+		u.ID = [16]byte(id[:])
+		u.Verifier = m.cfg.Own
 		u.Reasons = slices.Concat([]string{mirrorTag, name}, u.Reasons[:min(len(u.Reasons), wire.MaxUseReasons-2)])
 		good = append(good, u)
 	}

@@ -47,7 +47,9 @@ func (l *lossyLink) SendUses(_ context.Context, _ trust.Province, uses []wire.Us
 func TestMirrorRecordReachesHolderOnce(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		subject := trust.Subject{1}
-		home, node, mirror := open(t, sh, listed), open(t, zj, listed), open(t, "", listed)
+		home := open(t, sh, listed)
+		node := open(t, zj, listed)
+		mirror := open(t, "", listed)
 		node.run(&provinces{at: map[trust.Province]*testManager{sh: home}})
 		mirror.run(&lossyLink{node, 100})
 		mirror.Judged(judged(sh, subject, verdict.Invalid), welfare)
@@ -93,7 +95,8 @@ func TestMirrorForgesNothing(t *testing.T) {
 
 	genuine := told(sh, trust.Subject{2}, 1, now)
 	forged := genuine
-	forged.Verifier, forged.Reasons = zj, []string{mirrorTag, "hangzhou"}
+	forged.Verifier = zj
+	forged.Reasons = []string{mirrorTag, "hangzhou"}
 	_, err := node.Receive(t.Context(), []wire.Use{genuine})
 	if _, err2 := node.FromMirror("pudong", []wire.Use{forged}); err != nil || err2 != nil {
 		t.Fatal(err, err2)
@@ -108,7 +111,8 @@ func TestMirrorForgesNothing(t *testing.T) {
 }
 
 func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
-	now, subject := trust.TimeOf(time.Now()), trust.Subject{1}
+	now := trust.TimeOf(time.Now())
+	subject := trust.Subject{1}
 	node := open(t, sh, func(c *Config) {
 		listed(c)
 		c.MaxBytes = 64 << 10
@@ -130,7 +134,8 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 	if err := errors.Join(err, err2, node.Cleanup(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	others, own := node.ask(sh, subject, 10), node.ask(sh, flood[0].Subject, 10)
+	others := node.ask(sh, subject, 10)
+	own := node.ask(sh, flood[0].Subject, 10)
 	if len(others) != 2 || len(own) != 0 {
 		t.Errorf("after the cleanup: %d older records of others and %d of the flood, want 2 and 0", len(others), len(own))
 	}

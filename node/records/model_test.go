@@ -48,7 +48,8 @@ func TestHistories(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				later(24*time.Hour - 5*time.Minute) // the day changes
-				h, lists := &history{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), t: t, safe: map[string]bool{}}, new(founding)
+				h := &history{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), t: t, safe: map[string]bool{}}
+				lists := new(founding)
 				h.clusters[0] = startCluster(t, sh, &provinces{err: wire.ErrBusy}, func(c *Config) { c.Registry = lists })
 				h.clusters[1] = startCluster(t, zj, h.clusters[0], func(c *Config) { c.Registry = lists })
 				lists.Store(true)
@@ -100,7 +101,8 @@ func (h *history) step(n int, calm bool) {
 func (h *history) traffic(calm bool) {
 	for range 6 {
 		c := h.clusters[h.IntN(2)]
-		d, u := c.at(c.members[h.IntN(3)]), told(gd, one, 0, present())
+		d := c.at(c.members[h.IntN(3)])
+		u := told(gd, one, 0, present())
 		u.Requester = fmt.Sprint(len(h.made))
 		binary.BigEndian.PutUint64(u.ID[:], h.Uint64())
 		var err error
@@ -141,7 +143,8 @@ func (h *history) heal() {
 // check asks every running node of the home, and returns how many records the last one lacked.
 func (h *history) check(delivered bool) (lacking int) {
 	for id, d := range h.clusters[0].running {
-		a, times := d.find(one), map[string]int{}
+		a := d.find(one)
+		times := map[string]int{}
 		for _, u := range a.Uses {
 			times[u.Requester]++
 		}

@@ -98,7 +98,8 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		}
 	},
 	"restored from a backup": func(t *testing.T, s suite) {
-		kept, lost := present()-2*aDay, present()-9*aDay
+		kept := present() - 2*aDay
+		lost := present() - 9*aDay
 		s.receive(told(zj, one, 1, kept))
 		s.settled().sql(`CREATE TABLE backup AS TABLE hutong_records; CREATE TABLE writers AS TABLE hutong_records_writers`)
 		s.receive(told(zj, one, 2, lost))
@@ -152,14 +153,17 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		}
 		resume()
 		s.testManager = open(t, sh, func(c *Config) {
-			c.FS, c.Database = s.cfg.FS, trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret}))
+			c.FS = s.cfg.FS
+			c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret}))
 		})
 		wantAll(t, s.settled().find(one), 3)
 	},
 	"the administrator reads and alters": func(t *testing.T, s suite) {
-		subject, then := trust.Subject([]byte("the subject of one credential...")), present()-aDay
+		subject := trust.Subject([]byte("the subject of one credential..."))
+		then := present() - aDay
 		revoked := told(zj, subject, 2, then)
-		revoked.Requester, revoked.Reasons = welfare, []string{"credential-revoked"}
+		revoked.Requester = welfare
+		revoked.Reasons = []string{"credential-revoked"}
 		s.receive(told(zj, subject, 1, present()), revoked)
 		var tags, lengths int
 		var all []byte

@@ -177,7 +177,8 @@ func (m *Manager) resume() {
 		m.cfg.Logger.Error("cannot read the summaries of the record store", "error", err)
 		last = saved{Others: map[string]summary{}}
 	}
-	m.own, m.others = last.Own, last.Others
+	m.own = last.Own
+	m.others = last.Others
 	if m.own.Number == 0 {
 		m.own.Store = rand.Int64()
 		if m.cfg.Joined || m.cfg.Registry.View().National != nil { // the cluster may have given verdicts before
@@ -188,7 +189,10 @@ func (m *Manager) resume() {
 			m.losses[loss{home, gapCrash}] = period{min(m.own.Made, m.now()).Add(-verdictTime), m.now()}
 		}
 	}
-	m.own.Node, m.own.Run, m.own.Resumed, m.since = m.cfg.Node, rand.Int64(), m.own.Number, m.own.Since
+	m.own.Node = m.cfg.Node
+	m.own.Run = rand.Int64()
+	m.own.Resumed = m.own.Number
+	m.since = m.own.Since
 }
 
 func (m *Manager) now() trust.Time { return trust.TimeOf(m.cfg.Clock()) }

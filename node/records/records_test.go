@@ -13,7 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var one, two = trust.Subject{1}, trust.Subject{2}
+var (
+	one = trust.Subject{1}
+	two = trust.Subject{2}
+)
 
 func TestAVerdictLeavesARecord(t *testing.T) {
 	bubble(t, func(t *testing.T) {
@@ -68,7 +71,8 @@ func TestStoppingLosesNothing(t *testing.T) {
 
 func TestDelivery(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		home, abroad := open(t, sh, asIs), open(t, zj, asIs)
+		home := open(t, sh, asIs)
+		abroad := open(t, zj, asIs)
 		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
 		abroad.run(to)
 		const many = wire.MaxUses + 10
@@ -91,7 +95,8 @@ func TestDelivery(t *testing.T) {
 			t.Errorf("record %+v, want one of %s", got, zj)
 		}
 		// The province that judged keeps nothing of another's credentials.
-		left, shares := abroad.outgoing(), abroad.store.Usage()
+		left := abroad.outgoing()
+		shares := abroad.store.Usage()
 		if len(left)+len(shares) != 0 {
 			t.Errorf("%d records and %d shares are left", len(left), len(shares))
 		}
@@ -106,7 +111,8 @@ func TestNothingStaysAbroad(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var subject trust.Subject
 		_, _ = rand.Read(subject[:])
-		home, abroad := open(t, sh, asIs), open(t, zj, asIs)
+		home := open(t, sh, asIs)
+		abroad := open(t, zj, asIs)
 		to := &provinces{at: map[trust.Province]*testManager{sh: home}, err: errors.New("out of reach")}
 		abroad.run(to)
 		abroad.Judged(judged(sh, subject, verdict.Valid), "")
@@ -127,7 +133,8 @@ func TestNothingStaysAbroad(t *testing.T) {
 // A malformed record does not block others.
 func TestOddRecord(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		home, abroad := open(t, sh, asIs), open(t, zj, asIs)
+		home := open(t, sh, asIs)
+		abroad := open(t, zj, asIs)
 		abroad.run(&provinces{at: map[trust.Province]*testManager{sh: home}})
 		odd := judged(sh, one, verdict.Valid)
 		odd.Issuer.Authority = strings.Repeat("x", 1000)

@@ -100,8 +100,14 @@ func (h *handler) find(c *route.Call) error {
 func showUse(u *wire.Use) api.Use {
 	shown := api.Use{Time: u.Time, Province: u.Verifier, Requester: u.Requester, Authority: u.Authority, Result: useResults[u.Result], Reasons: []api.UseReason{}}
 	if asked, ok := queries.RecordedIn(u); ok {
-		shown.Result, shown.Query, shown.Operation, shown.Outcome, shown.LegalBasis = "", asked.Query, asked.Operation, asked.Outcome, asked.LegalBasis
-		shown.Purpose, shown.Matter, shown.Case = u.Purpose, u.Matter, u.Case
+		shown.Result = ""
+		shown.Query = asked.Query
+		shown.Operation = asked.Operation
+		shown.Outcome = asked.Outcome
+		shown.LegalBasis = asked.LegalBasis
+		shown.Purpose = u.Purpose
+		shown.Matter = u.Matter
+		shown.Case = u.Case
 		return shown
 	}
 	var reasons []string

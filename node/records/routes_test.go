@@ -62,7 +62,8 @@ const askUses = "/v1/credentials/uses"
 
 // TestVerdictsLeaveRecords checks that a record names the authority of the token and that a wrong token is ignored.
 func TestVerdictsLeaveRecords(t *testing.T) {
-	w, notes := apitest.Open(t), &fakeRecords{}
+	w := apitest.Open(t)
+	notes := &fakeRecords{}
 	f := w.FrontWith(t, with(notes))
 	text, handle := apitest.Issue(t, w.Own)
 	for _, token := range []string{"", w.OperatedToken, "ht_unknown"} {
@@ -88,7 +89,8 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 
 // TestUsesAccess checks that an authority sees its own credentials, the holder platform any that it can name, and others none.
 func TestUsesAccess(t *testing.T) {
-	w, notes := apitest.Open(t), &fakeRecords{}
+	w := apitest.Open(t)
+	notes := &fakeRecords{}
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	own := apitest.Must[string](t)(access.AddToken(path, "own", w.Own.Code))
 	operator := apitest.Must[string](t)(access.AddOperatorToken(path, "operator"))

@@ -48,7 +48,8 @@ func (m *Manager) send(ctx context.Context, q local.Queue, to Provinces) error {
 		more = false
 		err := m.store.Batches(q, func(b local.Batch) bool {
 			if more = len(uses)+len(b.Uses) > wire.MaxUses; !more {
-				batches, uses = append(batches, b), append(uses, b.Uses...)
+				batches = append(batches, b)
+				uses = append(uses, b.Uses...)
 			}
 			return !more
 		})
@@ -82,7 +83,8 @@ func (m *Manager) limitOutgoing() error {
 		size := m.store.QueueBytes(q)
 		total += size
 		if size > most {
-			most, largest = size, q
+			most = size
+			largest = q
 		}
 	}
 	if total <= m.cfg.MaxBytes/4 {
@@ -114,7 +116,8 @@ func (m *Manager) giveUp(q local.Queue, reason string, unwanted func([]wire.Use)
 	err := m.store.Batches(q, func(b local.Batch) bool {
 		if unwanted(b.Uses) {
 			lost = lost.with(period{b.Uses[0].Time, b.Uses[len(b.Uses)-1].Time})
-			count, b.Uses = count+len(slices.DeleteFunc(b.Uses, isGap)), nil
+			count = count + len(slices.DeleteFunc(b.Uses, isGap))
+			b.Uses = nil
 			batches = append(batches, b)
 		}
 		return true

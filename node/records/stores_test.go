@@ -44,7 +44,10 @@ func (s suite) settled() suite {
 var forBothStores = map[string]func(*testing.T, suite){
 	"every field survives": func(t *testing.T, s suite) {
 		u := told(zj, trust.Subject(bytes.Repeat([]byte{0xff}, 32)), 7, present()-aDay)
-		u.Requester, u.Matter, u.Case, u.Reasons = welfare, "住宿登记", strings.Repeat("x", wire.MaxUseText), []string{"query", "1", "copy", "answered", "law"}
+		u.Requester = welfare
+		u.Matter = "住宿登记"
+		u.Case = strings.Repeat("x", wire.MaxUseText)
+		u.Reasons = []string{"query", "1", "copy", "answered", "law"}
 		u.Purpose = strings.Repeat("𠮷", query.MaxPurpose)
 		trusttest.Must(s.StoreQuery([]wire.Use{u}))
 		if got := s.settled().find(u.Subject).Uses; !reflect.DeepEqual(got, []wire.Use{u}) {
@@ -71,14 +74,16 @@ var forBothStores = map[string]func(*testing.T, suite){
 			}
 			for q, more := about(sh, one, 7), true; more; q.Before = got[len(got)-1].Position() {
 				page := trusttest.Must(s.Find(t.Context(), q)).Uses
-				got, more = append(got, page...), len(page) == 7
+				got = append(got, page...)
+				more = len(page) == 7
 			}
 			if !slices.EqualFunc(got, all, func(a, b wire.Use) bool { return a.Position() == b.Position() }) {
 				t.Errorf("the pages have %d records, want all 60, the newest first", len(got))
 			}
 		}
 		q := about(sh, one, 100)
-		q.From, q.Before = now-9*aDay, wire.UsesUntil(now-3*aDay)
+		q.From = now - 9*aDay
+		q.Before = wire.UsesUntil(now - 3*aDay)
 		wantAll(t, trusttest.Must(s.Find(t.Context(), q)), 12)
 	},
 	"times are bounded": func(t *testing.T, s suite) {

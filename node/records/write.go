@@ -36,7 +36,8 @@ func (m *Manager) Judged(v *verdict.Verdict, requester string) {
 		Result:    results[v.Result],
 	}
 	if u.Verifier == "" { // at a mirror: its home node sets the verifier, and would not believe a requester
-		u.Verifier, u.Requester = u.Home, ""
+		u.Verifier = u.Home
+		u.Requester = ""
 	}
 	if v.Disclosed() {
 		u.Reasons = []string{disclosureTag}
@@ -92,8 +93,11 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 		return true
 	}
 	// A member's summary is replaced under the same lock that notes its loss, so the old one is never forgotten without the gap.
-	group, losses, next := m.pending, maps.Clone(m.losses), saved{Own: m.nextSummary(), Others: maps.Clone(m.others)}
-	m.pending, m.changed = m.spare, false
+	group := m.pending
+	losses := maps.Clone(m.losses)
+	next := saved{Own: m.nextSummary(), Others: maps.Clone(m.others)}
+	m.pending = m.spare
+	m.changed = false
 	m.mu.Unlock()
 	defer func() {
 		clear(group)
@@ -109,7 +113,8 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 		next.Own.Oldest, err = m.measure()
 	}
 	if err == nil {
-		m.lastFlush, err = time.Now(), cmp.Or(m.store.Save(savedName, next), m.store.Sync())
+		m.lastFlush = time.Now()
+		err = cmp.Or(m.store.Save(savedName, next), m.store.Sync())
 	}
 	if err == nil && len(good) > 0 {
 		m.metrics.events.WithLabelValues(eventWritten).Add(float64(len(good)))
@@ -132,7 +137,10 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 // nextSummary returns a summary that lacks only Oldest. The caller holds mu.
 func (m *Manager) nextSummary() summary {
 	s := m.own
-	s.Number, s.Made, s.Since, s.Database = s.Number+1, m.now(), m.since, m.cfg.Database != nil || len(m.moved.Days) > 0
+	s.Number = s.Number + 1
+	s.Made = m.now()
+	s.Since = m.since
+	s.Database = m.cfg.Database != nil || len(m.moved.Days) > 0
 	s.Next = s.Made.Add(-lateness)
 	if time.Now().Before(m.leavingUntil) {
 		s.Next = s.Made.Add(time.Until(m.leavingUntil))
@@ -207,7 +215,9 @@ func (m *Manager) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quot
 
 // timely returns the records within the retention period. Those from the future were probably made in the last day, and leave a gap there.
 func (m *Manager) timely(uses []wire.Use) (good, gaps []wire.Use) {
-	now, since, misdated := m.now(), m.start(row.Verdicts), map[[2]trust.Province]bool{}
+	now := m.now()
+	since := m.start(row.Verdicts)
+	misdated := map[[2]trust.Province]bool{}
 	for _, u := range uses {
 		switch route := [2]trust.Province{u.Verifier, u.Home}; {
 		case u.Time < since && (!isGap(u) || row.DayOf(u.Time).Last() < since):

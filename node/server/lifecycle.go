@@ -106,7 +106,9 @@ func (s *Server) Reconfigure(cfg *config.Config) (restart bool) {
 	s.auditOwn("reload", cfg)
 	same := *cfg
 	same.Source = s.Config.Source
-	same.Verify.TablesMiB, same.Log, same.Keys.PassphraseFile = s.Config.Verify.TablesMiB, s.Config.Log, s.Config.Keys.PassphraseFile
+	same.Verify.TablesMiB = s.Config.Verify.TablesMiB
+	same.Log = s.Config.Log
+	same.Keys.PassphraseFile = s.Config.Keys.PassphraseFile
 	same.Keys.Passphrase = s.Config.Keys.Passphrase
 	return !reflect.DeepEqual(&same, s.own)
 }
@@ -170,7 +172,8 @@ func (s *Server) probeHTTP(ctx context.Context) error {
 	}
 	transport := &http.Transport{DisableKeepAlives: true}
 	if s.https != nil { // the probe carries no data, and a restart would not fix a bad certificate
-		req.URL.Scheme, transport.TLSClientConfig = "https", &tls.Config{InsecureSkipVerify: true}
+		req.URL.Scheme = "https"
+		transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
 	}
 	// A new connection also tests the listener. Any status counts, because api.allow may exclude the node's own address.
 	resp, err := transport.RoundTrip(req)

@@ -27,7 +27,8 @@ var thisMachine = tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}
 
 // Without the key server, open connections and the watchdog's probe still work. New connections work when it is back.
 func TestTLCPWithoutTheKeyServer(t *testing.T) {
-	ca, keyServer := tlcpcerttest.New(t), keyservertest.Start(t)
+	ca := tlcpcerttest.New(t)
+	keyServer := keyservertest.Start(t)
 	pair := ca.Issue(t, thisMachine)
 	for path, role := range map[string]keyclient.Role{pair.SignKey: keyclient.RoleTLCPSign, pair.EncryptKey: keyclient.RoleTLCPEncrypt} {
 		err := os.WriteFile(path, trusttest.Must(keyServer.Client.Import(role, "api", trusttest.Must(tlcpcerttest.LoadKey(path)))), 0o600)
@@ -35,7 +36,9 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	pair.OneClientCertificate, pair.SignMessages = true, true // the key server must recognize this form too
+	// the key server must recognize this form too
+	pair.OneClientCertificate = true
+	pair.SignMessages = true
 	held := trusttest.Must(tlcpcert.Open(tlcpcert.Config{
 		Paths: pair,
 		LoadKey: func(path string) (*sm2sig.PrivateKey, error) {

@@ -42,7 +42,8 @@ func observedProtector(cfg *config.Config, observe func(string, time.Duration, e
 		protector.Passphrase, err = keyfile.Passphrase(cfg.Keys.PassphraseFile)
 	}
 	if socket := KeyServerSocket(cfg); socket != "" && (err == nil || errors.Is(err, keyfile.ErrNoPassphrase)) {
-		protector.KeyServer, err = keyclient.New(keyclient.Config{Socket: socket, Observe: observe}), nil
+		protector.KeyServer = keyclient.New(keyclient.Config{Socket: socket, Observe: observe})
+		err = nil
 	}
 	return protector, err
 }

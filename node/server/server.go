@@ -111,7 +111,9 @@ func (s *Server) OpenSettings() (err error) {
 	if s.Settings, err = livesettings.Open(s.Config, s.Clock, s.Log.With("part", "settings")); err != nil {
 		return fmt.Errorf("reading the province settings: %w", err)
 	}
-	s.own, s.Config, s.Tokens = s.Config, s.Settings.Config(), s.Settings.Tokens
+	s.own = s.Config
+	s.Config = s.Settings.Config()
+	s.Tokens = s.Settings.Tokens
 	return nil
 }
 

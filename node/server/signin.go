@@ -68,9 +68,12 @@ func (s *SignIn) open(h *feature.Host) error {
 			return err
 		}
 		provider.Clock = h.Clock
-		s.oidc, c.Grants = openid.New(provider), o.Roles
+		s.oidc = openid.New(provider)
+		c.Grants = o.Roles
 	}
-	s.Manager, s.host, s.nonces = session.New(c), h, login.NewNonces(h.Config.Node)
+	s.Manager = session.New(c)
+	s.host = h
+	s.nonces = login.NewNonces(h.Config.Node)
 	return s.Load()
 }
 
@@ -83,7 +86,9 @@ func (s *SignIn) Complete(c *httpapi.Config) {
 		}
 		return p.Enrolled().SM2Key(), nil
 	}
-	c.Sessions, c.OIDC, c.Challenge = s.Manager, s.oidc, s.nonces.Challenge()
+	c.Sessions = s.Manager
+	c.OIDC = s.oidc
+	c.Challenge = s.nonces.Challenge()
 	c.Signatures = login.NewVerifier(login.Config{Audience: s.host.Config.Code(), Key: key, Spend: s.spendNonce, Clock: s.host.Clock})
 }
 

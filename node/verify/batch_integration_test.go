@@ -18,7 +18,8 @@ func TestSwitchInTraffic(t *testing.T) {
 	f := w.Front(t)
 	good, _ := apitest.Issue(t, w.Own)
 	body := strings.Repeat(good+"\n", 100)
-	begun, ended := make(chan struct{}), make(chan struct{})
+	begun := make(chan struct{})
+	ended := make(chan struct{})
 	go func() { // one change for each round, at any moment of it
 		defer close(ended)
 		n := int64(0)

@@ -189,7 +189,8 @@ func TestProvokedCollisions(t *testing.T) {
 		claims.Anchor = "z-generator"
 		text := is.Encode(claims)
 		cose := apitest.Must[[]byte](t)(qrcodetest.Unpack(text))
-		own, its := is.Key.Public().ID(), generator.ID()
+		own := is.Key.Public().ID()
+		its := generator.ID()
 		cose = bytes.Replace(cose, own[:8], its[:8], 1)
 		r.Mod(r, order).FillBytes(cose[len(cose)-64 : len(cose)-32])
 		s.Mod(s, order).FillBytes(cose[len(cose)-32:])

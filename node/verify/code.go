@@ -27,8 +27,12 @@ var (
 // askHome sends a province's own code to its home in the name of an authority, and returns the verdict on the answer. The home writes the
 // record of use. After an error the code has gone nowhere.
 func (h *Handler) askHome(ctx context.Context, t *route.AuditEntry, authority string, in verdict.Request, scan *verdict.Scan) (*verdict.Verdict, error) {
-	start, view, code, p := time.Now(), h.Source.View(), scan.Code.Text(), scan.Home.Pattern
-	in.HolderName, in.HolderNumber = names.Tidy(in.HolderName), names.Tidy(in.HolderNumber)
+	start := time.Now()
+	view := h.Source.View()
+	code := scan.Code.Text()
+	p := scan.Home.Pattern
+	in.HolderName = names.Tidy(in.HolderName)
+	in.HolderNumber = names.Tidy(in.HolderNumber)
 	kept := strings.Join([]string{in.Purpose, in.Clerk, in.Matter, in.MatterName, in.Case, in.HolderName, in.HolderNumber}, "\n") // in logs
 	switch {
 	case !in.ValidAt.IsZero():
@@ -47,7 +51,9 @@ func (h *Handler) askHome(ctx context.Context, t *route.AuditEntry, authority st
 		Holder:    query.Holder{Name: in.HolderName, Number: in.HolderNumber, NumberType: in.NumberType},
 	})
 	checked := q
-	checked.ID, checked.Time, checked.From = query.NewID(), h.Now(), q.Home
+	checked.ID = query.NewID()
+	checked.Time = h.Now()
+	checked.From = q.Home
 	if err := checked.Check(); err != nil { // the client's fault must not look like the home's
 		return nil, err
 	}

@@ -76,7 +76,8 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 		}
 		found = true
 		kind, _, _ := strings.Cut(part.Header.Get("Content-Type"), ";")
-		in.Credential, in.As = value.String(), cmp.Or(strings.TrimPrefix(path.Ext(part.FileName()), "."), declaredKinds[kind])
+		in.Credential = value.String()
+		in.As = cmp.Or(strings.TrimPrefix(path.Ext(part.FileName()), "."), declaredKinds[kind])
 	}
 	if !found {
 		return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has no part named credential")

@@ -20,7 +20,8 @@ import (
 
 // frameOf returns a JPEG file that shows codes side by side.
 func frameOf(t *testing.T, texts ...string) string {
-	frame, right := image.NewGray(image.Rect(0, 0, 1400, 788)), 0
+	frame := image.NewGray(image.Rect(0, 0, 1400, 788))
+	right := 0
 	draw.Draw(frame, frame.Rect, image.White, image.Point{}, draw.Src)
 	for _, text := range texts {
 		code := trusttest.Must(png.Decode(bytes.NewReader(qrPNG(text))))

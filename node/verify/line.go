@@ -36,7 +36,8 @@ func readLine(text []byte, defaults verdict.Request) (in verdict.Request, id str
 		m := &fields[i]
 		found = found || m.Name == "credential"
 		if m.Name == "id" {
-			id, err = m.Value, checkID(&m.Value)
+			id = m.Value
+			err = checkID(&m.Value)
 			if err != nil {
 				return verdict.Request{}, strictjson.Value{}, err
 			}

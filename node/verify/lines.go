@@ -61,7 +61,8 @@ func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byt
 	verifier, done, openErr := h.open(ctx)
 	defer done()
 	parsed := make([]parsedLine, len(lines))
-	credentials, signatures := make([]*credential.Credential, len(lines)), make([]verdict.Signature, len(lines))
+	credentials := make([]*credential.Credential, len(lines))
+	signatures := make([]verdict.Signature, len(lines))
 	for i := range lines {
 		l := &parsed[i]
 		l.err = route.ErrInternal // remains if parse panics
@@ -106,7 +107,8 @@ type parsedLine struct {
 func (l *parsedLine) parse(line *ndjson.Line, defaults verdict.Request) (c *credential.Credential, err error) {
 	l.in.Budget = budget.New(verdict.MaxWork, nil) // text is cheap, so Handle stops only between lines
 	if line.TooLong {
-		l.in.Request, l.parseErr = defaults, trust.Refuse(trust.TooLarge, "the line has more than %d bytes", ndjson.MaxLine)
+		l.in.Request = defaults
+		l.parseErr = trust.Refuse(trust.TooLarge, "the line has more than %d bytes", ndjson.MaxLine)
 	} else if l.in.Request, l.id, err = readLine(line.Text, defaults); err == nil {
 		c, l.parseErr = formats.ReadAs(l.in.Credential, l.in.As, l.in.Budget)
 	}

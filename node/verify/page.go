@@ -61,7 +61,8 @@ func (h *Handler) page(c *route.Call) error {
 	}
 	var shown *disclosure.Showing
 	q.requester, _ = requester(c)
-	q.Disclose, q.then = true, func(v *verdict.Verdict) { shown = disclosure.Show(v, int(number), maxPageBytes) }
+	q.Disclose = true
+	q.then = func(v *verdict.Verdict) { shown = disclosure.Show(v, int(number), maxPageBytes) }
 	if _, _, err := h.judgeHere(c.R, c.Audit, q); err != nil {
 		return err
 	}

@@ -18,7 +18,8 @@ import (
 )
 
 func TestReceiptsQueueWithFiles(t *testing.T) {
-	f, queue := apitest.Open(t).Front(t), limit.NewQueue(0)
+	f := apitest.Open(t).Front(t)
+	queue := limit.NewQueue(0)
 	*f.Verifying.Parts().Files = queue
 	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{apitest.Open(t).HeadKey()}
 	from := limit.Address("192.0.2.1:1") // of httptest.NewRequest
@@ -70,7 +71,8 @@ func TestAReceiptIsNoCredential(t *testing.T) {
 
 // A later list may have dropped the key as stolen, or suspended the province.
 func TestAnOutdatedNationalListConfirmsNoReceipt(t *testing.T) {
-	w, now := apitest.Open(t), time.Now()
+	w := apitest.Open(t)
+	now := time.Now()
 	f := w.FrontWith(t, func(c *apitest.Config) { c.Clock = func() time.Time { return now } })
 	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
 	var signed api.SignedVerdict
@@ -96,7 +98,8 @@ func (w watchedResponse) Write(b []byte) (int, error) {
 }
 
 func TestNoResponseHoldsTheSlotOfAFile(t *testing.T) {
-	f, queue := apitest.Open(t).Front(t), limit.NewQueue(1)
+	f := apitest.Open(t).Front(t)
+	queue := limit.NewQueue(1)
 	*f.Verifying.Parts().Files = queue
 	now, cancel := context.WithCancel(t.Context())
 	cancel()

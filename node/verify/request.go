@@ -93,7 +93,8 @@ var declaredKinds = map[string]string{
 // reference to body. The format of a bare credential is detected from its bytes, because clients often mislabel files. Its media
 // type is the default of the parameter as.
 func readVerify(contentType, rawQuery string, body []byte) (verdict.Request, error) {
-	kind, boundary := contentType, ""
+	kind := contentType
+	boundary := ""
 	if kind != formats.TextType {
 		var params map[string]string
 		kind, params, _ = mime.ParseMediaType(contentType)

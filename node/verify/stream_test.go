@@ -42,7 +42,9 @@ func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(
 	tokens.Set(access.Source{}, []access.Principal{trusttest.Must(w.Tokens.Principal(w.OwnToken))})
 	synctest.Test(t, func(t *testing.T) {
 		front := w.FrontWith(t, func(c *apitest.Config) {
-			c.Reader, c.AddressFilter, c.Consistency = apitest.FixedView{View: registry.New(registry.View{})}, g(t), never{}
+			c.Reader = apitest.FixedView{View: registry.New(registry.View{})}
+			c.AddressFilter = g(t)
+			c.Consistency = never{}
 			c.Tokens = tokens
 		})
 		*front.Verifying.Parts().Cores = make(chan struct{}, 1) // a batch that kept its core would block all others
@@ -133,7 +135,8 @@ func TestSlowLines(t *testing.T) {
 				s.begin(t, "a\n"+c.piece)
 				s.expect(t, 1, `"result":"not-read"`)
 				begun := time.Now()
-				stop, stopped := make(chan struct{}), make(chan struct{})
+				stop := make(chan struct{})
+				stopped := make(chan struct{})
 				go func() {
 					defer close(stopped)
 					for c.piece != "" {
@@ -165,7 +168,8 @@ func TestNeverReads(t *testing.T) {
 		if _, err := io.WriteString(s.conn, streamHead); err != nil {
 			t.Fatal(err)
 		}
-		begun, sent := time.Now(), 0
+		begun := time.Now()
+		sent := 0
 		piece := strings.Repeat("a\n", 1000)
 		for s.say(piece) == nil {
 			sent += len(piece)

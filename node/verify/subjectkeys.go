@@ -58,7 +58,8 @@ func (k *SubjectKeys) SubjectKey(digest trust.Digest) *statuslog.SubjectKey {
 
 // Listed returns the bytes of a key, or nil unless the node holds it and an accepted trust list names it. It never fails.
 func (k *SubjectKeys) Listed(_ context.Context, digest trust.Digest) ([]byte, error) {
-	key, view := k.SubjectKey(digest), k.host.Published.View()
+	key := k.SubjectKey(digest)
+	view := k.host.Published.View()
 	for _, p := range view.Provinces {
 		if key != nil && p.List != nil && slices.Contains(p.List.SubjectKeys(), digest) {
 			return key.Bytes(), nil

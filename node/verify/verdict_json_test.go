@@ -19,7 +19,9 @@ func TestMarshalVerdict(t *testing.T) {
 		var v verdict.Verdict
 		fill(random, reflect.ValueOf(&v).Elem())
 		if random.IntN(10) > 0 {
-			v.Home, v.Candidates = nil, nil // they take the long way
+			// they take the long way
+			v.Home = nil
+			v.Candidates = nil
 		}
 		want, wantErr := strictjson.Marshal(&v)
 		got, err := marshalVerdict(&v)

@@ -39,8 +39,10 @@ type Verifier struct {
 
 // Conclude returns the verdict on c, or on the error from parsing it. Every verdict that needs no other province is made, recorded and counted here.
 func (v *Verifier) Conclude(in verdict.Input, c *credential.Credential, parseErr error) (out *verdict.Verdict) {
-	start, format := time.Now(), "none"
-	in.Now, in.SubjectKeys = v.Now(), v.SubjectKeys
+	start := time.Now()
+	format := "none"
+	in.Now = v.Now()
+	in.SubjectKeys = v.SubjectKeys
 	in.ClockInDoubt = v.health != nil && v.health.ClockInDoubt()
 	if parseErr != nil {
 		out = verdict.Unreadable(v.View, parseErr, in)
@@ -133,7 +135,8 @@ func (h *Handler) await(ctx context.Context, consistency string, index uint64) e
 
 // judgeHere returns a verdict, or else a code to send home. Waiting for the home must hold neither a file's slot nor a read transaction.
 func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*verdict.Verdict, *verdict.Scan, error) {
-	in, parseErr := q.Request, q.parseErr
+	in := q.Request
+	parseErr := q.parseErr
 	if err := h.await(r.Context(), in.Consistency, in.Index); err != nil {
 		return nil, nil, err
 	}
@@ -170,7 +173,11 @@ func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*v
 
 func (h *Handler) verifier(tx *consensus.ReadTx, requester string, t *route.AuditEntry) Verifier {
 	v := h.base
-	v.View, v.Status, v.requester, v.Audit, v.notFresh = tx.View, tx, requester, t, !h.Fresh()
+	v.View = tx.View
+	v.Status = tx
+	v.requester = requester
+	v.Audit = t
+	v.notFresh = !h.Fresh()
 	return v
 }
 
@@ -216,7 +223,9 @@ func (h *Handler) readRequest(c *route.Call, query string) (verdict.Request, err
 	}
 	body, err := c.ReadBody(h.VerifyBodies, api.MaxFile+MaxFormFrame)
 	if err == nil && h.mayRelay(c.R) {
-		c.R.Body, err = keptBody{c.R.Body, body}, c.Claim.Add(len(body)) // it stays beside the request's copy
+		// it stays beside the request's copy
+		c.R.Body = keptBody{c.R.Body, body}
+		err = c.Claim.Add(len(body))
 	}
 	if err != nil {
 		return verdict.Request{}, err

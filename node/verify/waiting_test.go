@@ -68,7 +68,8 @@ func TestFilesWaitAlone(t *testing.T) {
 	w := apitest.Open(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := w.FrontWith(t, func(c *apitest.Config) {
-			c.Reader, c.Consistency = apitest.FixedView{View: registry.New(registry.View{})}, never{}
+			c.Reader = apitest.FixedView{View: registry.New(registry.View{})}
+			c.Consistency = never{}
 		})
 		file := apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: photo.PNG, Body: "\x89PNG\r\n\x1a\n"}
 		waiting := file
@@ -83,7 +84,8 @@ func TestFilesWaitAlone(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		got, took := f.Send(file), time.Since(begun)
+		got := f.Send(file)
+		took := time.Since(begun)
 		if got.Code != http.StatusOK || took > 0 {
 			t.Errorf("beside files that wait another one got %d after %s, want 200 at once", got.Code, took)
 		}

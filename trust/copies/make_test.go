@@ -50,7 +50,8 @@ func issue(s Sealer, f ofdbuild.Files) ofdbuild.Files {
 }
 
 func TestOriginals(t *testing.T) {
-	s, other := newSealer(t, 4), newSealer(t, 4)
+	s := newSealer(t, 4)
+	other := newSealer(t, 4)
 	good := issue(s, document())
 	for name, row := range map[string]struct {
 		files ofdbuild.Files
@@ -84,7 +85,8 @@ func TestOriginals(t *testing.T) {
 }
 
 func TestSealersAndOrders(t *testing.T) {
-	s, successor := newSealer(t, 4), newSealer(t, 4)
+	s := newSealer(t, 4)
+	successor := newSealer(t, 4)
 	original := must(issue(s, document()).Zip())
 	successor.Originals = []*certs.Certificate{must(certs.Parse(s.Certificate))}
 	must(Make(original, order, successor))
@@ -157,7 +159,8 @@ func FuzzPage(f *testing.F) {
 }
 
 func TestCosignerCannotAddContent(t *testing.T) {
-	s, a := newSealer(t, 4), ofdtest.NewAuthority(t, authority)
+	s := newSealer(t, 4)
+	a := ofdtest.NewAuthority(t, authority)
 	a.Signer = a.Issue(t, certs.Template{CommonName: "Cosigner", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
 	s.Originals = []*certs.Certificate{a.Signer.Certificate}
 	good := issue(s, document())
@@ -171,13 +174,15 @@ func TestCosignerCannotAddContent(t *testing.T) {
 
 // A copy names one key and one seal, and not the seal's period.
 func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
-	s, a := newSealer(t, 4), ofdtest.NewAuthority(t, authority)
+	s := newSealer(t, 4)
+	a := ofdtest.NewAuthority(t, authority)
 	s.Originals = []*certs.Certificate{a.Signer.Certificate}
 	signing := func(by ofdtest.Holder, until trust.Time, stamp *ofdtest.Stamp) ofdtest.Signing {
 		seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{by.Certificate.Raw}, Until: until}
 		return ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: seal.Make(t), Stamp: stamp}}
 	}
-	plain, own := ofdtest.Files(document()), ofdtest.Holder{Certificate: must(certs.Parse(s.Certificate)), Key: s.Key}
+	plain := ofdtest.Files(document())
+	own := ofdtest.Holder{Certificate: must(certs.Parse(s.Certificate)), Key: s.Key}
 	cosigning := signing(a.Signer, ofdtest.End, nil)
 	cosigning.Cover = func(name string) bool { return name == ofdbuild.PageFile }
 	for name, row := range map[string]struct {

@@ -47,11 +47,16 @@ func issuerName(items []ofd.Item, lock *ofd.Signature) string {
 
 // The geometry of the annotation pages, in millimetres from the upper left corner of A4.
 const (
-	pageWidth, pageHeight  = 210, 297
-	left, valueLeft, right = 20, 66, 190
-	top, bottom            = 26, 278
-	textSize, lineHeight   = 3.6, 5.4
-	smallestSize           = 1.6
+	pageWidth    = 210
+	pageHeight   = 297
+	left         = 20
+	valueLeft    = 66
+	right        = 190
+	top          = 26
+	bottom       = 278
+	textSize     = 3.6
+	lineHeight   = 5.4
+	smallestSize = 1.6
 
 	module    = 0.7 // of the QR code; the largest one then fills the column of values
 	quietZone = 4 * module
@@ -133,10 +138,12 @@ func (n *notes) row(label string, paragraphs ...string) {
 		return
 	}
 	names := wrap(n.doc.Ems, (valueLeft-left-2)/textSize, label)
-	values, size := wrap(n.doc.Ems, (right-valueLeft)/textSize, paragraphs...), textSize
+	values := wrap(n.doc.Ems, (right-valueLeft)/textSize, paragraphs...)
+	size := textSize
 	if word := paragraphs[0]; len(paragraphs) == 1 && len(values) > 1 && isWord(word) {
 		if fitted := (right - valueLeft) / n.doc.Ems(word); fitted >= smallestSize {
-			values, size = paragraphs, fitted
+			values = paragraphs
+			size = fitted
 		}
 	}
 	for i := range max(len(names), len(values)) {

@@ -30,7 +30,8 @@ func pdfOf(s Sealer, f ofdbuild.Files, o Order) (file []byte, gaps Gaps) {
 func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
 	s := newSealer(t, 4)
 	file := must(issue(s, document("有效期截止日期", "2030-01-01", "备注", ") /ByteRange [0 1 2 3]")).Zip())
-	original, data := must(ofd.Read(file, nil)), must(Make(file, asPDF(order), s))
+	original := must(ofd.Read(file, nil))
+	data := must(Make(file, asPDF(order), s))
 	c := must(pdf.Read(data, nil))
 	if c.Identifier != licence || c.Type != original.Type || c.Expires != original.Expires || c.CopyUntil != order.Now.Add(DefaultLifetime) ||
 		!slices.Equal(c.CopyCauses, []string{order.Cause}) || !slices.Equal(c.Face[:len(original.Face)], original.Face) || c.Original.Issued != original.Issued {

@@ -28,7 +28,8 @@ func (dir workDir) run(t *testing.T, line string) string {
 	t.Helper()
 	words := strings.Fields(line)
 	command := exec.Command(tier.Need(t, words[0]), words[1:]...)
-	command.Dir, command.Env = string(dir), append(os.Environ(), "FONTCONFIG_FILE="+filepath.Join(string(dir), "fonts.conf"))
+	command.Dir = string(dir)
+	command.Env = append(os.Environ(), "FONTCONFIG_FILE="+filepath.Join(string(dir), "fonts.conf"))
 	out, err := command.CombinedOutput()
 	if err != nil && words[0] != "pdfsig" { // it fails for a signature that it cannot verify
 		t.Fatalf("%s: %v\n%s", line, err, out)
@@ -45,12 +46,17 @@ func (dir workDir) write(t *testing.T, name string, data []byte) {
 
 // TestPDFInOtherPrograms needs Poppler, MuPDF, qpdf, ZXingReader and Noto Serif CJK. No font has the character U+E000.
 func TestPDFInOtherPrograms(t *testing.T) {
-	const holder, issuer = "王𠅤明", "示例市行政审批局"
+	const (
+		holder = "王𠅤明"
+		issuer = "示例市行政审批局"
+	)
 	dir := workDir(*pictures)
 	if dir == "" {
 		dir = workDir(t.TempDir())
 	}
-	a, o, gaps := ofdtest.NewAuthority(t, authority), asPDF(order), Gaps{}
+	a := ofdtest.NewAuthority(t, authority)
+	o := asPDF(order)
+	gaps := Gaps{}
 	o.Warn = func(g Gaps) { gaps = g }
 	original := a.Specimen(t, "证照名称", "示例执业证", "证照编号", "示例第0001号", "持证主体", holder, "曾用名", "王\ue000明",
 		"证照颁发机构", issuer, "证照颁发日期", "2025-01-01", "证照标识", licence)

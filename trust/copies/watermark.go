@@ -56,7 +56,8 @@ func (d *draft) resources(common *etree.Element, document string) *etree.Element
 	root := etree.NewElement("ofd:Res")
 	root.CreateAttr("xmlns:ofd", namespace)
 	root.CreateAttr("BaseLoc", "Res")
-	d.paths, d.edited[path] = append(d.paths, path), root
+	d.paths = append(d.paths, path)
+	d.edited[path] = root
 	return root
 }
 
@@ -64,7 +65,10 @@ func (d *draft) resources(common *etree.Element, document string) *etree.Element
 type box struct{ x, y, width, height float64 }
 
 // The length of a watermark's lines and their distance, in ems.
-const watermarkWidth, watermarkLeading = 26, 1.4
+const (
+	watermarkWidth   = 26
+	watermarkLeading = 1.4
+)
 
 // watermarkSize returns the em with which the longest watermark fits within the shorter side.
 func (b box) watermarkSize() float64 { return min(b.width, b.height) / 36 }
@@ -76,7 +80,8 @@ func (b box) watermarkMatrix() [6]float64 {
 
 // draw writes the watermark across a page.
 func (d *draft) draw(layer *etree.Element, page box, font string, watermark []string) {
-	size, matrix := page.watermarkSize(), page.watermarkMatrix()
+	size := page.watermarkSize()
+	matrix := page.watermarkMatrix()
 	lines := wrap(ems, watermarkWidth, watermark...)
 	for i, line := range lines {
 		text := add(layer, "TextObject", "ID", d.newID(), "Font", font, "Size", numbers(size), "Alpha", "110",
@@ -111,7 +116,8 @@ func wrap(ems func(string) float64, width float64, paragraphs ...string) (lines 
 	const longestWord = 16 // bytes
 	for _, text := range paragraphs {
 		text = strings.Join(strings.Fields(text), " ")
-		start, used := 0, 0.0
+		start := 0
+		used := 0.0
 		for i, r := range text {
 			if used += ems(string(r)); used <= width || r == ' ' {
 				continue
@@ -120,7 +126,9 @@ func wrap(ems func(string) float64, width float64, paragraphs ...string) (lines 
 			if space := strings.LastIndexByte(text[start:i], ' '); space > 0 && i-start-space <= longestWord {
 				end = start + space + 1
 			}
-			lines, start, used = append(lines, strings.TrimSpace(text[start:end])), end, ems(text[end:i]+string(r))
+			lines = append(lines, strings.TrimSpace(text[start:end]))
+			start = end
+			used = ems(text[end:i] + string(r))
 		}
 		lines = append(lines, text[start:])
 	}

@@ -11,7 +11,8 @@ func cffGlyphs(data []byte) (count int, byCID map[int]int) {
 		return v
 	}
 	index := func(at int) (start, end int) { // the data of all entries
-		count, size := read(at, 2), read(at+2, 1)
+		count := read(at, 2)
+		size := read(at+2, 1)
 		start = at + 3 + (count+1)*size
 		return start, start - 1 + read(start-size, size)
 	}
@@ -30,13 +31,15 @@ func cffGlyphs(data []byte) (count int, byCID map[int]int) {
 				byCID = map[int]int{}
 			}
 		case c == 28 || c == 29:
-			last, at = read(at+1, 2*(c-27)), at+2*(c-27)
+			last = read(at+1, 2*(c-27))
+			at = at + 2*(c-27)
 		case c == 30: // a real number
 			for at++; at < len(data) && data[at]&15 != 15; {
 				at++
 			}
 		case c >= 247:
-			last, at = (c-247)*256+read(at+1, 1)+108, at+1
+			last = (c-247)*256 + read(at+1, 1) + 108
+			at = at + 1
 		case c >= 32:
 			last = c - 139
 		}

@@ -21,7 +21,8 @@ func TestConformancePages(t *testing.T) {
 	names, _ := filepath.Glob(filepath.Join(conformance.Dir(t), "ofd", "*.ofd"))
 	var files, signed, pages, complete int
 	for _, name := range names {
-		file, name := must(os.ReadFile(name)), strings.TrimSuffix(filepath.Base(name), ".ofd")
+		file := must(os.ReadFile(name))
+		name := strings.TrimSuffix(filepath.Base(name), ".ofd")
 		if _, err := ofd.Open(file, nil); err != nil {
 			t.Logf("%s is not readable: %v", name, err)
 			continue

@@ -41,11 +41,14 @@ func newProvince(t *testing.T) *province {
 	listed := func(id string, role list.Role) ofdtest.Holder {
 		a := p.AddAuthority(trusttest.Grant{ID: id, Types: []string{}})
 		anchor := &p.NewAnchors[len(p.NewAnchors)-1]
-		anchor.Roles, anchor.Formats = []list.Role{role}, []string{ofd.Format}
+		anchor.Roles = []list.Role{role}
+		anchor.Formats = []string{ofd.Format}
 		return ofdtest.Holder{Certificate: a.Certificate, Key: a.Key}
 	}
 	x := &province{T: t, stranger: ofdtest.NewAuthority(t, "")}
-	x.issuer, x.second, x.maker = listed("issuer", list.RoleIssuer), listed("second", list.RoleIssuer), listed("maker", list.RoleSealMaker)
+	x.issuer = listed("issuer", list.RoleIssuer)
+	x.second = listed("second", list.RoleIssuer)
+	x.maker = listed("maker", list.RoleSealMaker)
 	w.NextNational(nil)
 	parts := pack.Parts{}
 	manifest := packtest.Manifest(w, parts, p)
@@ -96,7 +99,8 @@ func annotated(f ofdtest.Files) ofdtest.Files {
 }
 
 func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
-	x, f := newProvince(t), document(label(1, "甲")+photo, "")
+	x := newProvince(t)
+	f := document(label(1, "甲")+photo, "")
 	by := func(signer, maker ofdtest.Holder) ofdtest.Signing { return x.signing(signer, maker, grey(2, 2)) }
 	forged := by(x.second, x.maker)
 	forged.ValueBytes = func(value []byte) []byte { return append(value[:len(value)-1], ^value[len(value)-1]) }
@@ -137,7 +141,8 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 }
 
 func TestRefusedFiles(t *testing.T) {
-	x, f := newProvince(t), document(label(1, "甲"), "")
+	x := newProvince(t)
+	f := document(label(1, "甲"), "")
 	twoRoots := f.With("Doc_0/Old.xml", f.Data(rootFile))
 	for _, c := range []struct {
 		name  string
@@ -162,7 +167,8 @@ func TestRefusedFiles(t *testing.T) {
 }
 
 func TestOpenNeedsTheFilesVerdict(t *testing.T) {
-	x, f := newProvince(t), document("", "")
+	x := newProvince(t)
+	f := document("", "")
 	c, _ := x.judge(x.issue(f))
 	_, another := x.judge(x.issue(f))
 	unlisted := f.Sign(t, x.signing(x.stranger.Signer, x.stranger.Maker, grey(2, 2)))

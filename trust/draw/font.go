@@ -138,17 +138,20 @@ func readFont(data []byte, b *budget.Budget) *font {
 	if tables["CFF "] != nil {
 		f.file.perGlyph = maxCFFRead
 	}
-	hhea, hmtx := tables["hhea"], tables["hmtx"]
+	hhea := tables["hhea"]
+	hmtx := tables["hmtx"]
 	if len(hhea) >= 36 {
 		f.metrics = hmtx[:min(len(hmtx), 4*int(be.Uint16(hhea[34:])))]
 	}
-	tables["hhea"], tables["post"] = table(36, map[int]int{34: 1}), table(32, map[int]int{0: 3})
+	tables["hhea"] = table(36, map[int]int{34: 1})
+	tables["post"] = table(32, map[int]int{0: 3})
 	tables["hmtx"] = make([]byte, 2+2*int(be.Uint16(tables["maxp"][4:])))
 	emptyMap := table(36, map[int]int{2: 1, 4: 3, 6: 1, 10: 12, 12: 4, 14: 24, 18: 2, 26: 0xffff, 30: 0xffff, 32: 1})
 	for _, cmap := range [][]byte{tables["cmap"], emptyMap} {
 		tables["cmap"] = cmap
 		var err error
-		f.file.data, f.file.left = bytes.NewReader(joinTables(tables)), math.MaxInt
+		f.file.data = bytes.NewReader(joinTables(tables))
+		f.file.left = math.MaxInt
 		if f.Font, err = sfnt.ParseReaderAt(f.file); err == nil {
 			return f
 		}
@@ -160,7 +163,9 @@ func readFont(data []byte, b *budget.Budget) *font {
 func readTables(data []byte) map[string][]byte {
 	tables := map[string][]byte{}
 	for i, entry := 0, data[12:]; i < int(be.Uint16(data[4:])) && len(entry) >= 16; i, entry = i+1, entry[16:] {
-		tag, from, size := string(entry[:4]), int64(be.Uint32(entry[8:])), int64(be.Uint32(entry[12:]))
+		tag := string(entry[:4])
+		from := int64(be.Uint32(entry[8:]))
+		size := int64(be.Uint32(entry[12:]))
 		if slices.Contains([]string{"CFF ", "cmap", "glyf", "head", "hhea", "hmtx", "loca", "maxp"}, tag) && from <= int64(len(data)) {
 			tables[tag] = data[from:min(from+size, int64(len(data)))]
 		}

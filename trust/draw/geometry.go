@@ -34,7 +34,8 @@ func bounded(v float64) float64 { return min(1e9, max(-1e9, v)) }
 // Then returns the matrix that applies m and then n.
 func (m Matrix) Then(n Matrix) (product Matrix) {
 	product[4], product[5] = n.Apply(m[4], m[5])
-	n[4], n[5] = 0, 0
+	n[4] = 0
+	n[5] = 0
 	product[0], product[1] = n.Apply(m[0], m[1])
 	product[2], product[3] = n.Apply(m[2], m[3])
 	return product

@@ -87,7 +87,8 @@ func (d *drawing) imageObject(n *node, at place) []Element {
 func (d *drawing) picture(m *Image, at place) []Element {
 	d.pixels += m.Width * m.Height
 	if !d.shown[m] {
-		d.shown[m], d.imageBytes = true, d.imageBytes+len(m.Data)
+		d.shown[m] = true
+		d.imageBytes = d.imageBytes + len(m.Data)
 		if d.budget.Take(len(m.Data), budget.Byte) != nil { // writing it out
 			return nil
 		}

@@ -10,12 +10,18 @@ import (
 // readJBIG2 decodes the one form seen in real files (ITU-T T.88): a page that is a single arithmetic generic region with template 0.
 // It returns nil for anything else.
 func readJBIG2(data []byte, b *budget.Budget) image.Image {
-	const page, region = 13, 13 + 11 + 19 // offsets of the two segment headers
+	// offsets of the two segment headers
+	const (
+		page   = 13
+		region = 13 + 11 + 19
+	)
 	if len(data) < region+11+26 || string(data[:9]) != "\x97JB2\r\n\x1a\n\x01" || data[page+4] != 48 || data[region+4]&^1 != 38 {
 		return nil
 	}
 	r := data[region+11:]
-	w, h, size := int64(be.Uint32(r)), int64(be.Uint32(r[4:])), int64(be.Uint32(data[region+7:]))
+	w := int64(be.Uint32(r))
+	h := int64(be.Uint32(r[4:]))
+	size := int64(be.Uint32(data[region+7:]))
 	if !bytes.Equal(r[:8], data[page+11:][:8]) || r[17]&^8 != 0 || size < 26 || size > int64(len(r)) || w > 4096 || h > 4096 ||
 		len(r) > int(size)+1+2*11 || b.Take(int(w*h), 5*budget.Pixel) != nil { // only the ends of page and file may follow
 		return nil
@@ -23,7 +29,8 @@ func readJBIG2(data []byte, b *budget.Budget) image.Image {
 	at := func(i int) [2]int { return [2]int{int(int8(r[18+2*i])), int(int8(r[19+2*i]))} }
 	template := [16][2]int{at(3), {-1, -2}, {0, -2}, {1, -2}, at(2), at(1), {-2, -1}, {-1, -1}, {0, -1}, {1, -1}, {2, -1}, at(0),
 		{-4, 0}, {-3, 0}, {-2, 0}, {-1, 0}}
-	m, q := image.NewGray(image.Rect(0, 0, int(w), int(h))), newArithmetic(r[26:size])
+	m := image.NewGray(image.Rect(0, 0, int(w), int(h)))
+	q := newArithmetic(r[26:size])
 	same := 0
 	for y := range int(h) {
 		if r[17] == 8 {
@@ -67,28 +74,36 @@ func newArithmetic(data []byte) *arithmetic {
 	q := &arithmetic{data: append(bytes.Clone(data), 0xff, 0xac), a: 0x8000}
 	q.c = uint32(q.data[0]) << 16
 	q.fill()
-	q.c, q.left = q.c<<7, q.left-7
+	q.c = q.c << 7
+	q.left = q.left - 7
 	return q
 }
 
 func (q *arithmetic) fill() {
 	switch {
 	case q.data[0] != 0xff:
-		q.c, q.left, q.data = q.c+uint32(q.data[1])<<8, 8, q.data[1:]
+		q.c = q.c + uint32(q.data[1])<<8
+		q.left = 8
+		q.data = q.data[1:]
 	case q.data[1] > 0x8f:
-		q.c, q.left = q.c+0xff00, 8
+		q.c = q.c + 0xff00
+		q.left = 8
 	default:
-		q.c, q.left, q.data = q.c+uint32(q.data[1])<<9, 7, q.data[1:]
+		q.c = q.c + uint32(q.data[1])<<9
+		q.left = 7
+		q.data = q.data[1:]
 	}
 }
 
 func (q *arithmetic) bit(context int) int {
-	state, bit := q.state[context], int(q.more[context])
+	state := q.state[context]
+	bit := int(q.more[context])
 	e := estimates[state]
 	q.a -= e[0]
 	unlikely := q.a < e[0]
 	if q.c>>16 < e[0] {
-		unlikely, q.a = !unlikely, e[0]
+		unlikely = !unlikely
+		q.a = e[0]
 	} else {
 		q.c -= e[0] << 16
 		if q.a&0x8000 != 0 {
@@ -97,7 +112,8 @@ func (q *arithmetic) bit(context int) int {
 	}
 	q.state[context] = uint8(e[1])
 	if unlikely {
-		bit, q.state[context] = 1-bit, uint8(e[2])
+		bit = 1 - bit
+		q.state[context] = uint8(e[2])
 		if state == 0 || state == 6 || state == 14 {
 			q.more[context] ^= 1
 		}

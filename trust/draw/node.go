@@ -29,9 +29,13 @@ func parse(file string, data []byte, b *budget.Budget) *node {
 		}
 		open = append(open, n)
 	}, func(text string) {
-		n, parent := open[len(open)-1], open[len(open)-2]
-		n.text, n.size = text, n.size+len(text)
-		parent.kids, parent.size, open = append(parent.kids, n), parent.size+n.size, open[:len(open)-1]
+		n := open[len(open)-1]
+		parent := open[len(open)-2]
+		n.text = text
+		n.size = n.size + len(text)
+		parent.kids = append(parent.kids, n)
+		parent.size = parent.size + n.size
+		open = open[:len(open)-1]
 	})
 	if err != nil {
 		return nil
@@ -116,7 +120,8 @@ func number(s string, otherwise float64) float64 {
 
 // numbers reads at most limit numbers. "g 3 v" means v three times.
 func numbers(s string, limit int) (list []float64) {
-	repeat, counting := 1, false
+	repeat := 1
+	counting := false
 	for word := range strings.FieldsSeq(s) {
 		switch {
 		case len(list) == limit:
@@ -124,7 +129,8 @@ func numbers(s string, limit int) (list []float64) {
 		case word == "g":
 			counting = true
 		case counting:
-			repeat, counting = int(number(word, 0)), false
+			repeat = int(number(word, 0))
+			counting = false
 		default:
 			for v := number(word, 0); repeat > 0 && len(list) < limit; repeat-- {
 				list = append(list, v)

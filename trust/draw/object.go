@@ -26,7 +26,8 @@ func (d *drawing) params(n *node) (chain []*node) {
 		if p == nil {
 			break
 		}
-		chain, id = append(chain, p), p.attr("Relative")
+		chain = append(chain, p)
+		id = p.attr("Relative")
 	}
 	return chain
 }
@@ -91,7 +92,8 @@ func (d *drawing) confine(elements []Element, boundary box, m Matrix) []Element 
 	if len(elements) == 0 || boundary.empty() {
 		return elements
 	}
-	room, last := 0.1, elements[len(elements)-1]
+	room := 0.1
+	last := elements[len(elements)-1]
 	switch element := last.(type) {
 	case *Shape:
 		room += element.Paint.Width * stretch(element.Matrix) / stretch(m)
@@ -99,7 +101,8 @@ func (d *drawing) confine(elements []Element, boundary box, m Matrix) []Element 
 		room += stretch(element.Glyphs[0].Matrix.Then(element.Matrix)) / stretch(m) / 2
 	}
 	clip := boundary.grown(bounded(room)).path().Moved(m)
-	inside, all := clip.extent(identity), extentOf(elements)
+	inside := clip.extent(identity)
+	all := extentOf(elements)
 	if inside.contains(all) {
 		return elements
 	}
@@ -135,7 +138,8 @@ func (d *drawing) clip(elements []Element, clips []*node, m Matrix) []Element {
 				d.omit(textClip)
 			}
 			own := readMatrix(p.attr("CTM"), identity).Then(readBox(p.attr("Boundary")).origin()).Then(readMatrix(area.attr("CTM"), identity))
-			g.Clip, g.EvenOdd = append(g.Clip, d.path(p).Moved(own.Then(m))...), p.attr("Rule") == "Even-Odd"
+			g.Clip = append(g.Clip, d.path(p).Moved(own.Then(m))...)
+			g.EvenOdd = p.attr("Rule") == "Even-Odd"
 		}
 		if len(g.Clip) > 0 {
 			elements = []Element{g}

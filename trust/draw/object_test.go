@@ -97,7 +97,8 @@ func TestColors(t *testing.T) {
 	} {
 		p := must(firstPage(t, document(filled(color), colors)))
 		shapes := all[*draw.Shape](p.Elements)
-		a, b := shapes[0].Paint.Fill, shapes[len(shapes)-1].Paint.Fill
+		a := shapes[0].Paint.Fill
+		b := shapes[len(shapes)-1].Paint.Fill
 		if got := rounded(a.R, a.G, a.B, a.A, b.R, b.G, b.B, b.A) + codes(p); got != want {
 			t.Errorf("%.60s = %s, want %s", color, got, want)
 		}

@@ -64,14 +64,17 @@ func (d *drawing) plain(c *node, otherwise Color, at place) Color {
 
 // color reads the value of a CT_Color, or its entry of a palette. The number of components tells grey, RGB and CMYK apart.
 func (d *drawing) color(c *node, otherwise Color) Color {
-	value, space := c.attr("Value"), d.resource("ColorSpace", c.attr("ColorSpace"))
+	value := c.attr("Value")
+	space := d.resource("ColorSpace", c.attr("ColorSpace"))
 	if index := c.attr("Index"); value == "" && index != "" {
-		palette, i := space.all("Palette", "CV"), int(number(index, -1))
+		palette := space.all("Palette", "CV")
+		i := int(number(index, -1))
 		if i >= 0 && i < len(palette) {
 			value = palette[i].value()
 		}
 	}
-	v, full := numbers(value, 4), math.Exp2(min(16, max(1, number(space.attr("BitsPerComponent"), 8))))-1
+	v := numbers(value, 4)
+	full := math.Exp2(min(16, max(1, number(space.attr("BitsPerComponent"), 8)))) - 1
 	for i := range v {
 		v[i] = unit(v[i] / full)
 	}

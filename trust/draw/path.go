@@ -70,19 +70,23 @@ func (p Path) quadratic(v []float64) Path {
 // arc appends an elliptic arc as four curves. v has the radii, the tilt, "large", "clockwise" and the end.
 func (p Path) arc(v []float64) Path {
 	x, y := p.pen()
-	rx, ry, tilt := math.Abs(v[0]), math.Abs(v[1]), v[2]*math.Pi/180
+	rx := math.Abs(v[0])
+	ry := math.Abs(v[1])
+	tilt := v[2] * math.Pi / 180
 	dx, dy := turn(-tilt).Apply((x-v[5])/2, (y-v[6])/2)
 	if rx < 1e-9 || ry < 1e-9 || math.Hypot(dx, dy) < 1e-9 {
 		return append(p, Segment{Line, v[5:]})
 	}
 	grow := max(1, math.Hypot(dx/rx, dy/ry))
-	rx, ry = rx*grow, ry*grow
+	rx = rx * grow
+	ry = ry * grow
 	dx, dy = dx/rx, dy/ry // half the chord, on the unit circle
 	k := math.Sqrt(max(0, 1/(dx*dx+dy*dy)-1))
 	if (v[3] != 0) == (v[4] != 0) {
 		k = -k
 	}
-	cx, cy := k*dy, -k*dx
+	cx := k * dy
+	cy := -k * dx
 	from := math.Atan2(dy-cy, dx-cx)
 	sweep := math.Mod(math.Atan2(-dy-cy, -dx-cx)-from+4*math.Pi, 2*math.Pi)
 	if v[4] == 0 {
@@ -104,10 +108,12 @@ var operands = map[string]int{"S": 2, "M": 2, "L": 2, "Q": 4, "B": 6, "A": 7, "C
 // steps yields the operators of AbbreviatedData with their numbers. At a fault it yields "" and ends.
 func steps(data string) iter.Seq2[string, []float64] {
 	return func(yield func(string, []float64) bool) {
-		op, v := "", []float64(nil)
+		op := ""
+		v := []float64(nil)
 		for word := range strings.FieldsSeq(data) {
 			if count, known := operands[word]; op == "" && known {
-				op, v = word, make([]float64, 0, count)
+				op = word
+				v = make([]float64, 0, count)
 			} else if x := number(word, math.NaN()); op != "" && !math.IsNaN(x) {
 				v = append(v, x)
 			} else {

@@ -55,7 +55,8 @@ func sealMatrix(annot *node, boundary box) Matrix {
 // so seals do not nest.
 func (d *drawing) impression(s *stamp, m Matrix) []Element {
 	if !s.read {
-		s.read, s.image = true, readImage(s.Picture, d.budget)
+		s.read = true
+		s.image = readImage(s.Picture, d.budget)
 		if files, err := ofd.SealPicture(s.Picture, d.budget); err == nil {
 			s.document, _ = open(files, d.budget) // the caller reports an unreadable picture
 		}
@@ -66,7 +67,8 @@ func (d *drawing) impression(s *stamp, m Matrix) []Element {
 	if s.document == nil {
 		return nil
 	}
-	inner, entry := &drawing{s.document, d.pageTotals, resources{}}, s.document.pages[0]
+	inner := &drawing{s.document, d.pageTotals, resources{}}
+	entry := s.document.pages[0]
 	content, area, err := inner.sheet(entry)
 	if err != nil {
 		return nil

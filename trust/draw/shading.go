@@ -36,7 +36,8 @@ func (s stops) at(t float64) Color {
 	case 0:
 		return s[0].color
 	}
-	a, b := s[i-1].color, s[i].color
+	a := s[i-1].color
+	b := s[i].color
 	k := (t - s[i-1].position) / (s[i].position - s[i-1].position)
 	return Color{mix(a.R, b.R, k), mix(a.G, b.G, k), mix(a.B, b.B, k), mix(a.A, b.A, k)}
 }
@@ -58,13 +59,15 @@ func (d *drawing) shading(c *node, e extent, at place) []Element {
 	if colors == nil {
 		return nil
 	}
-	from, to := readBox(g.attr("StartPoint")), readBox(g.attr("EndPoint"))
+	from := readBox(g.attr("StartPoint"))
+	to := readBox(g.attr("EndPoint"))
 	var band func(t0, t1 float64) Path
 	switch g.name {
 	case "AxialShd":
 		band = axial(from, to, e)
 	case "RadialShd":
-		from[2], to[2] = number(g.attr("StartRadius"), 0), number(g.attr("EndRadius"), 0)
+		from[2] = number(g.attr("StartRadius"), 0)
+		to[2] = number(g.attr("EndRadius"), 0)
 		band = radial(from, to, e)
 	}
 	if band == nil {
@@ -91,7 +94,8 @@ func (d *drawing) bands(band func(t0, t1 float64) Path, colors stops, count, ext
 		edges = append(edges, math.Inf(1))
 	}
 	for i := 0; i+1 < len(edges) && d.addElement(); i++ {
-		color, end := colors.at((edges[i]+edges[i+1])/2), edges[i+1]
+		color := colors.at((edges[i] + edges[i+1]) / 2)
+		end := edges[i+1]
 		if color.A *= at.alpha; color.A == 1 { // the next band covers the overlap; without it, viewers show seams
 			end = edges[min(i+2, len(edges)-1)]
 		}
@@ -116,7 +120,8 @@ func axial(from, to box, e extent) func(t0, t1 float64) Path {
 	}
 	far := reach(from, e)/length + 1
 	return func(t0, t1 float64) Path {
-		t0, t1 = max(t0, -far), min(t1, far)
+		t0 = max(t0, -far)
+		t1 = min(t1, far)
 		return box{t0, -far, t1 - t0, 2 * far}.path().Moved(Matrix{dx, dy, -dy, dx, from[0], from[1]})
 	}
 }
@@ -131,7 +136,9 @@ func radial(from, to box, e extent) func(t0, t1 float64) Path {
 			return nil
 		}
 		k := unit(t)
-		x, y, r := mix(from[0], to[0], k), mix(from[1], to[1], k), mix(from[2], to[2], k)
+		x := mix(from[0], to[0], k)
+		y := mix(from[1], to[1], k)
+		r := mix(from[2], to[2], k)
 		if t > 1 {
 			r += reach(to, e)
 		}
@@ -143,7 +150,8 @@ func radial(from, to box, e extent) func(t0, t1 float64) Path {
 // pattern repeats a cell over e. It returns nil if that takes too many cells.
 func (d *drawing) pattern(p *node, e extent, at place) (elements []Element) {
 	cell := box{0, 0, number(p.attr("Width"), 0), number(p.attr("Height"), 0)}
-	dx, dy := max(cell[2], number(p.attr("XStep"), 0)), max(cell[3], number(p.attr("YStep"), 0))
+	dx := max(cell[2], number(p.attr("XStep"), 0))
+	dy := max(cell[3], number(p.attr("YStep"), 0))
 	area := box{e.left, e.top, e.right - e.left, e.bottom - e.top}.path().Moved(at.matrix)
 	if p.attr("RelativeTo") == "Page" {
 		at.matrix = identity
@@ -154,15 +162,18 @@ func (d *drawing) pattern(p *node, e extent, at place) (elements []Element) {
 		return nil
 	}
 	e = area.extent(back)
-	left, top := math.Floor(e.left/dx), math.Floor(e.top/dy)
-	columns, rows := math.Ceil(e.right/dx)-left, math.Ceil(e.bottom/dy)-top
+	left := math.Floor(e.left / dx)
+	top := math.Floor(e.top / dy)
+	columns := math.Ceil(e.right/dx) - left
+	rows := math.Ceil(e.bottom/dy) - top
 	if !(columns >= 1 && rows >= 1 && columns*rows <= maxCells) {
 		return nil
 	}
 	if reflect := p.attr("ReflectMethod"); reflect != "" && reflect != "Normal" {
 		d.omit(plainColor)
 	}
-	at.params, at.repeated = nil, true
+	at.params = nil
+	at.repeated = true
 	for i := 0; i < int(columns*rows) && d.addElement(); i++ {
 		here := at.within(shift((left+float64(i%int(columns)))*dx, (top+float64(i/int(columns)))*dy))
 		elements = append(elements, &Group{Clip: cell.path().Moved(here.matrix), Elements: d.block(d.use(p).one("CellContent"), here)})

@@ -20,14 +20,17 @@ func standIn(char rune) Path {
 	if len(digits) == 5 {
 		digits = "0" + digits
 	}
-	p, columns := frame.path(), len(digits)/2
+	p := frame.path()
+	columns := len(digits) / 2
 	pitch := 0.78 / float64(columns)
 	for i, digit := range digits {
-		left, top := 0.17+float64(i%columns)*pitch, -0.73+float64(i/columns)*0.41
+		left := 0.17 + float64(i%columns)*pitch
+		top := -0.73 + float64(i/columns)*0.41
 		op := Move
 		for _, point := range digitStrokes[digit] {
 			n := int(point - '0')
-			p, op = append(p, Segment{op, []float64{left + float64(n%2)*(pitch-0.12), top + float64(n/2)*0.145}}), Line
+			p = append(p, Segment{op, []float64{left + float64(n%2)*(pitch-0.12), top + float64(n/2)*0.145}})
+			op = Line
 		}
 	}
 	return p

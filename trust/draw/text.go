@@ -61,7 +61,9 @@ type typesetter struct {
 }
 
 func (d *drawing) text(n *node, at place) []Element {
-	entry, style, size := d.resource("Font", n.attr("Font")), d.style(n, at), number(n.attr("Size"), 0)
+	entry := d.resource("Font", n.attr("Font"))
+	style := d.style(n, at)
+	size := number(n.attr("Size"), 0)
 	run := &Text{
 		Matrix: at.matrix,
 		Paint:  style.line(),
@@ -143,7 +145,8 @@ func (t *typesetter) codes(n *node) (all []code) {
 		chars := []rune(escape.ReplaceAllStringFunc(strings.Trim(k.text, "\r\n\t"), func(s string) string {
 			return string(rune(number("#"+s[3:], ' ')))
 		}))
-		all, count = append(all, code{k, chars}), count+len(chars)
+		all = append(all, code{k, chars})
+		count = count + len(chars)
 	}
 	flush(0)
 	return all
@@ -156,8 +159,10 @@ func (t *typesetter) set(codes []code) {
 	for _, code := range codes {
 		cells := t.cells(code.chars, position)
 		position += len(code.chars)
-		startX, startY = number(code.attr("X"), startX), number(code.attr("Y"), startY)
-		dx, dy := numbers(code.attr("DeltaX"), len(cells)), numbers(code.attr("DeltaY"), len(cells))
+		startX = number(code.attr("X"), startX)
+		startY = number(code.attr("Y"), startY)
+		dx := numbers(code.attr("DeltaX"), len(cells))
+		dy := numbers(code.attr("DeltaY"), len(cells))
 		x, y := startX, startY
 		for i, c := range cells {
 			if !t.addElement() {
@@ -166,7 +171,8 @@ func (t *typesetter) set(codes []code) {
 			width := t.put(c, t.look.Then(shift(x, y)), len(dx) > 0)
 			stepX, stepY := t.forward.Apply(width, 0)
 			if len(dx)+len(dy) > 0 {
-				stepX, stepY = delta(dx, i, true), delta(dy, i, len(dx) == 0)
+				stepX = delta(dx, i, true)
+				stepY = delta(dy, i, len(dx) == 0)
 			}
 			x, y = x+stepX, y+stepY
 		}
@@ -188,7 +194,8 @@ func (t *typesetter) cells(chars []rune, position int) (cells []cell) {
 		count := min(len(chars), max(1, int(number(transform.attr("CodeCount"), 1))))
 		glyphs := numbers(transform.one("Glyphs").value(), min(maxElements, 4*count))
 		if t.font == nil || len(glyphs) == 0 { // the numbers of a font that is not embedded mean nothing here
-			glyphs, count = []float64{-1}, 1
+			glyphs = []float64{-1}
+			count = 1
 		}
 		for i, glyph := range glyphs {
 			own := chars[min(i, count):min(i+1, count)]
@@ -197,7 +204,8 @@ func (t *typesetter) cells(chars []rune, position int) (cells []cell) {
 			}
 			cells = append(cells, cell{own, int(glyph)})
 		}
-		chars, position = chars[count:], position+count
+		chars = chars[count:]
+		position = position + count
 	}
 	return cells
 }

@@ -58,7 +58,8 @@ func TestNoCharacterIsLost(t *testing.T) {
 	} {
 		p := must(firstPage(t, document(label(1, c.text), "")))
 		svg := p.SVG()
-		texts, paths := bytes.Count(svg, []byte("<text")), bytes.Count(svg, []byte("<path"))
+		texts := bytes.Count(svg, []byte("<text"))
+		paths := bytes.Count(svg, []byte("<path"))
 		if textOf(p) != c.text || codes(p) != c.omitted || texts != c.texts || paths != c.paths {
 			t.Errorf("%+q gives %+q, omitted %q, %d texts and %d paths; want %+v", c.text, textOf(p), codes(p), texts, paths, c)
 		}
@@ -76,7 +77,8 @@ func withoutTables(font []byte, tags ...string) []byte {
 // cidFont returns a bare CFF font whose glyph 1 has CID 700 and this charstring.
 func cidFont(charstring []byte, subroutines ...[]byte) []byte {
 	index := func(entries ...[]byte) []byte {
-		b, end := be.AppendUint16(nil, uint16(len(entries))), 1
+		b := be.AppendUint16(nil, uint16(len(entries)))
+		end := 1
 		if len(entries) == 0 {
 			return b
 		}
@@ -114,7 +116,9 @@ func TestEmbeddedFonts(t *testing.T) {
 	for _, g := range glyphs(must(firstPage(t, document(label(3, "AB"), "").With(fontFile, goRegular)))) {
 		names[describe(g.Outline)] = g.Chars
 	}
-	a, b, subset := index('A'), index('B'), withoutTables(goRegular, "cmap", "post", "hmtx", "name")
+	a := index('A')
+	b := index('B')
+	subset := withoutTables(goRegular, "cmap", "post", "hmtx", "name")
 	for _, c := range []struct {
 		name, content string
 		font          []byte
@@ -136,7 +140,8 @@ func TestEmbeddedFonts(t *testing.T) {
 		{"a zip", numbered(0, 1, a) + "[甲]", document("", "").Zip(t), "甲:- font"},
 		{"cut short", numbered(0, 1, a) + "[甲]", goRegular[:300], "甲:- font"},
 	} {
-		p, got := must(firstPage(t, document(embedded(c.content), "").With(fontFile, c.font))), ""
+		p := must(firstPage(t, document(embedded(c.content), "").With(fontFile, c.font)))
+		got := ""
 		for _, g := range glyphs(p) {
 			got += g.Chars + ":" + names[describe(g.Outline)] + " "
 		}

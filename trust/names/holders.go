@@ -10,7 +10,9 @@ import (
 // Holders returns the holders that a licence's fields state. The fields of a shared title are lists, and the numbers tell how many
 // holders there are, because an organisation's name may have a comma. Names that cannot be paired with the numbers are left out.
 func Holders(stated query.Holder) (all []query.Holder) {
-	holders, numbers, types := split(stated.Name), split(stated.Number), split(stated.NumberType)
+	holders := split(stated.Name)
+	numbers := split(stated.Number)
+	types := split(stated.NumberType)
 	if len(numbers) < 2 {
 		return []query.Holder{stated}
 	}
@@ -62,7 +64,8 @@ func HeldBy(stated query.Holder, holders []query.Holder) query.Match {
 // compareName also looks into a stored name that is a list. Beside one number, an item may be a part of an organisation's name or a
 // co-owner with another number, so the result is at best CannotTell.
 func compareName(stated string, own query.Holder) query.Match {
-	whole, items := Compare(stated, own.Name), split(own.Name)
+	whole := Compare(stated, own.Name)
+	items := split(own.Name)
 	some := func(m query.Match) bool {
 		return slices.ContainsFunc(items, func(item string) bool { return Compare(stated, item) == m })
 	}

@@ -8,7 +8,11 @@ import (
 )
 
 func TestHeldBy(t *testing.T) {
-	const one, two, old = "990000199001010017", "990000199001010025", "990000900101001"
+	const (
+		one = "990000199001010017"
+		two = "990000199001010025"
+		old = "990000900101001"
+	)
 	type fields [3]string // name, number, type
 	holder := func(f fields) query.Holder { return query.Holder{Name: f[0], Number: f[1], NumberType: f[2]} }
 	for what, c := range map[string]struct {

@@ -23,7 +23,8 @@ import (
 // agree except at lost or private characters. The order of the arguments matters: a stated mark stands only for a rare
 // character, so that it is no wildcard.
 func Compare(stated, stored string) query.Match {
-	a, b := letters(stated), letters(stored)
+	a := letters(stated)
+	b := letters(stored)
 	switch {
 	case blank(a) || blank(b) || Masked(stored):
 		return query.CannotTell

@@ -52,7 +52,10 @@ func TestTidy(t *testing.T) {
 }
 
 // The two numbers are the example of GB 11643-1999, annex A, and its old form.
-const long, old = "11010519491231002X", "110105491231002"
+const (
+	long = "11010519491231002X"
+	old  = "110105491231002"
+)
 
 func TestCompareNumbers(t *testing.T) {
 	for want, pairs := range map[query.Match][][2]string{
@@ -114,7 +117,8 @@ func FuzzCompare(f *testing.F) {
 		if again := names.Key(key); again != key {
 			t.Errorf("Key(Key(%+q)) = %+q, want %+q", a, again, key)
 		}
-		equal, sure := key == names.Key(b), key != "" && !names.Doubtful(a) && !names.Masked(a)
+		equal := key == names.Key(b)
+		sure := key != "" && !names.Doubtful(a) && !names.Masked(a)
 		if got := names.Compare(a, b); (got == query.Same && !equal) || (got != query.Same && equal && sure) {
 			t.Errorf("Compare(%+q, %+q) = %s", a, b, got)
 		}

@@ -21,7 +21,8 @@ type party struct {
 }
 
 func newParty(code trust.Province) party {
-	operator, encryption := trusttest.NewKey(), trusttest.NewKey()
+	operator := trusttest.NewKey()
+	encryption := trusttest.NewKey()
 	return party{NewCipher(code, operator, encryption), &list.List{
 		Province:           code,
 		OperatorStatusKeys: []list.StatusKey{{Key: operator.Public()}},
@@ -29,7 +30,11 @@ func newParty(code trust.Province) party {
 	}}
 }
 
-var requester, home, third = newParty("310000"), newParty("820000"), newParty("440000")
+var (
+	requester = newParty("310000")
+	home      = newParty("820000")
+	third     = newParty("440000")
+)
 
 func sample() *Query {
 	return &Query{
@@ -81,7 +86,8 @@ func TestForgeries(t *testing.T) {
 		return err
 	}
 	h := m.header
-	h.From, h.Signer = [6]byte([]byte(third.own)), third.signer.Public().ID()
+	h.From = [6]byte([]byte(third.own))
+	h.Signer = third.signer.Public().ID()
 	stolen := append(trusttest.Must(binary.Append(nil, binary.BigEndian, h)), m.signed()[headerSize:]...)
 	stolen = append(stolen, trusttest.Must(third.signer.SignRaw(stolen))...)
 	closed := &list.List{Province: requester.own, OperatorStatusKeys: []list.StatusKey{{Key: requester.signer.Public(), Until: new(uint64(9))}}}
@@ -113,7 +119,9 @@ func TestForgeries(t *testing.T) {
 }
 
 func TestRotation(t *testing.T) {
-	before, key, next := encrypted(sample()), trusttest.NewKey(), *home.list
+	before := encrypted(sample())
+	key := trusttest.NewKey()
+	next := *home.list
 	next.EncryptionKey = key.Public()
 	after := trusttest.Must(requester.EncryptQuery(sample(), &next))
 	for _, m := range []*Message{before, after} {
@@ -188,7 +196,8 @@ type garbler struct {
 
 func (g *garbler) Decrypt(ciphertext []byte) ([]byte, error) {
 	plain := trusttest.Must(home.decrypters[0].Decrypt(ciphertext, sm2sig.C1C3C2))
-	plain[0], g.flip = plain[0]^g.flip, 0
+	plain[0] = plain[0] ^ g.flip
+	g.flip = 0
 	return plain, nil
 }
 

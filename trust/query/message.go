@@ -63,7 +63,8 @@ func ReadMessage(raw []byte) (*Message, error) {
 	if len(raw) > limit {
 		return nil, trust.Refuse(trust.TooLarge, "encrypted message of %d bytes, want at most %d", len(raw), limit)
 	}
-	m.From, m.To = trust.Province(m.header.From[:]), trust.Province(m.header.To[:])
+	m.From = trust.Province(m.header.From[:])
+	m.To = trust.Province(m.header.To[:])
 	if !m.From.Valid() || !m.To.Valid() {
 		return nil, trust.Refuse(trust.Malformed, "encrypted message from %q to %q, want province codes", m.From, m.To)
 	}

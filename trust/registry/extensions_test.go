@@ -22,7 +22,8 @@ func TestExtensions(t *testing.T) {
 	p := w.Admit("310000")
 	n := w.NextNational(nil)
 	entry, _ := n.Province(p.Code)
-	l, h := p.NextList(nil), p.NextHead(w.Now(), nil)
+	l := p.NextList(nil)
+	h := p.NextHead(w.Now(), nil)
 	formats := map[string]func(trust.Extensions) (trust.Extensions, error){
 		"national list": func(e trust.Extensions) (trust.Extensions, error) {
 			next := n.List

@@ -49,11 +49,13 @@ func (v *View) Overdue(p *Province) (overdue []HeartbeatState) {
 
 // heartbeat returns the state of the authority with heartbeat interval i.
 func (v *View) heartbeat(p *Province, i int) HeartbeatState {
-	l, at := HeartbeatState{HeartbeatInterval: p.List.HeartbeatIntervals[i]}, v.Newest
+	l := HeartbeatState{HeartbeatInterval: p.List.HeartbeatIntervals[i]}
+	at := v.Newest
 	if p.OwnHeartbeats != nil { // the own list and log may be ahead of the head
 		l.HeartbeatTimes = p.OwnHeartbeats[i].HeartbeatTimes
 	} else if times := p.HeadHeartbeats(); times != nil {
-		l.HeartbeatTimes, at = times[i], p.Head.Issued
+		l.HeartbeatTimes = times[i]
+		at = p.Head.Issued
 	}
 	l.Overdue = l.OverdueAt(l.Interval, at)
 	return l

@@ -24,7 +24,8 @@ type index struct {
 
 func newIndex(l *list.Indexed) *index {
 	x := &index{of: l}
-	x.cas, x.partitions = sync.OnceValue(x.findCAs), sync.OnceValue(x.findPartitions)
+	x.cas = sync.OnceValue(x.findCAs)
+	x.partitions = sync.OnceValue(x.findPartitions)
 	x.points = sync.OnceValue(x.findPoints)
 	return x
 }

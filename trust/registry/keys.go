@@ -25,11 +25,13 @@ func (p *Province) ListedKey(c *certs.Certificate) (key ListedKey) {
 	if p.index == nil {
 		return key
 	}
-	id, encoded := c.SigningKey(), c.KeyID()
+	id := c.SigningKey()
+	encoded := c.KeyID()
 	if known, ok := p.index.keys.Load(encoded); ok {
 		return known.(ListedKey)
 	}
-	found, entries := p.List.Select(list.ByKey(id[:])), 0
+	found := p.List.Select(list.ByKey(id[:]))
+	entries := 0
 	if encoded != id {
 		found = found.Or(p.List.Select(list.ByKey(encoded[:])))
 	}
@@ -60,7 +62,8 @@ func (p *Province) ListedKey(c *certs.Certificate) (key ListedKey) {
 func (k *ListedKey) list(a *list.Anchored) {
 	i := slices.IndexFunc(k.Certificates, func(c ListedCertificate) bool { return c.Digest() == a.Certificate.Digest() })
 	if i < 0 {
-		i, k.Certificates = len(k.Certificates), append(k.Certificates, ListedCertificate{Certificate: a.Certificate})
+		i = len(k.Certificates)
+		k.Certificates = append(k.Certificates, ListedCertificate{Certificate: a.Certificate})
 	}
 	c := &k.Certificates[i]
 	if at, has := slices.BinarySearch(c.Authorities, a.Authority); !has {

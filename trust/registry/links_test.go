@@ -26,8 +26,14 @@ func (s takenBack) Events(_ trust.Province, _ string, kind statuslog.Kind, subje
 
 func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 	type E = statuslog.Entry
-	const valid, inDoubt = statuslog.StatusValid, statuslog.StatusInDoubt
-	file, licence, local, other := trust.Subject{1}, trust.Subject{2}, trust.Subject{3}, trust.Subject{4}
+	const (
+		valid   = statuslog.StatusValid
+		inDoubt = statuslog.StatusInDoubt
+	)
+	file := trust.Subject{1}
+	licence := trust.Subject{2}
+	local := trust.Subject{3}
+	other := trust.Subject{4}
 	event := func(kind statuslog.Kind, subject trust.Subject, s statuslog.Status, link *trust.Subject) E {
 		return E{Event: statuslog.Event{Kind: kind, Subject: subject, Status: s, Effective: now - 100, Licence: link}}
 	}
@@ -71,9 +77,19 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 
 // A status that leaves the result open, under one name of a file, must not hide one that makes it invalid under another.
 func TestTheGravestNameDecides(t *testing.T) {
-	const valid, expired, revoked = statuslog.StatusValid, statuslog.StatusExpired, statuslog.StatusRevoked
-	const suspended, transferred, other = statuslog.StatusSuspended, statuslog.StatusTransferred, statuslog.StatusOther
-	file, licence, local := trust.Subject{1}, trust.Subject{2}, trust.Subject{3}
+	const (
+		valid   = statuslog.StatusValid
+		expired = statuslog.StatusExpired
+		revoked = statuslog.StatusRevoked
+	)
+	const (
+		suspended   = statuslog.StatusSuspended
+		transferred = statuslog.StatusTransferred
+		other       = statuslog.StatusOther
+	)
+	file := trust.Subject{1}
+	licence := trust.Subject{2}
+	local := trust.Subject{3}
 	for _, test := range []struct{ file, licence, local, want statuslog.Status }{
 		{valid, valid, valid, valid},
 		{valid, valid, other, other},
@@ -91,7 +107,8 @@ func TestTheGravestNameDecides(t *testing.T) {
 		event := func(kind statuslog.Kind, subject trust.Subject, s statuslog.Status, link *trust.Subject) statuslog.Entry {
 			e := statuslog.Event{Kind: kind, Subject: subject, Status: s, Effective: now - 100, Licence: link}
 			if s == expired {
-				e.Status, e.Expires = valid, now-1
+				e.Status = valid
+				e.Expires = now - 1
 			}
 			return statuslog.Entry{Event: e}
 		}

@@ -132,7 +132,8 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 	}
 	// A link says what the file has always been, so the latest one applies to earlier times too.
 	last := statuslog.Fold(entries, math.MaxInt64)
-	state.Licence, state.VoidLink = last.Licence, last.VoidLink
+	state.Licence = last.Licence
+	state.VoidLink = last.VoidLink
 	if state.Licence != nil {
 		linked, err := l.licenceState(state.Entry.Authority, *state.Licence, at)
 		linked.Licence = state.Licence
@@ -142,7 +143,9 @@ func (l *Log) State(entries []statuslog.Entry, at trust.Time) (statuslog.State, 
 		state.VoidLink = cmp.Or(state.VoidLink, linked.VoidLink)
 	}
 	if state = state.At(at); state.Status == statuslog.StatusValid && state.VoidLink != nil {
-		state.Status, state.Since, state.Entry = statuslog.StatusInDoubt, state.VoidLink.Recorded, state.VoidLink
+		state.Status = statuslog.StatusInDoubt
+		state.Since = state.VoidLink.Recorded
+		state.Entry = state.VoidLink
 	}
 	return state, nil
 }

@@ -18,22 +18,34 @@ func TestOnlyACompleteLogOpens(t *testing.T) {
 		P = registry.Province
 	)
 	recovering := func(since trust.Time, local bool) func(*V, *P) {
-		return func(v *V, p *P) { v.Recovering, p.Local = &registry.Recovering{Since: since}, local }
+		return func(v *V, p *P) {
+			v.Recovering = &registry.Recovering{Since: since}
+			p.Local = local
+		}
 	}
 	for name, c := range map[string]struct {
 		change  func(*V, *P)
 		refusal string // empty: it opens
 		current bool
 	}{
-		"fresh":                          {func(*V, *P) {}, "", true},
-		"stale":                          {func(_ *V, p *P) { p.Head = headOf(here, now-3600) }, "", false},
-		"suspended":                      {func(_ *V, p *P) { p.Entry.Status = national.Suspended }, "", false},
-		"own, before its first head":     {func(_ *V, p *P) { p.Local, p.Head = true, nil }, "", false},
-		"foreign, without a head":        {func(_ *V, p *P) { p.Head = nil }, "head", false},
-		"without a list":                 {func(_ *V, p *P) { p.Local, p.List = true, nil }, "trust list", false},
-		"restarted":                      {func(v *V, _ *P) { v.CatchingUp = true }, "caught up", false},
-		"split":                          {func(v *V, _ *P) { v.Split = "two states" }, "disagree", false},
-		"diverged":                       {func(_ *V, p *P) { p.Local, p.Diverged = true, true }, "differs", false},
+		"fresh":     {func(*V, *P) {}, "", true},
+		"stale":     {func(_ *V, p *P) { p.Head = headOf(here, now-3600) }, "", false},
+		"suspended": {func(_ *V, p *P) { p.Entry.Status = national.Suspended }, "", false},
+		"own, before its first head": {func(_ *V, p *P) {
+			p.Local = true
+			p.Head = nil
+		}, "", false},
+		"foreign, without a head": {func(_ *V, p *P) { p.Head = nil }, "head", false},
+		"without a list": {func(_ *V, p *P) {
+			p.Local = true
+			p.List = nil
+		}, "trust list", false},
+		"restarted": {func(v *V, _ *P) { v.CatchingUp = true }, "caught up", false},
+		"split":     {func(v *V, _ *P) { v.Split = "two states" }, "disagree", false},
+		"diverged": {func(_ *V, p *P) {
+			p.Local = true
+			p.Diverged = true
+		}, "differs", false},
 		"own, recovering":                {recovering(now-3600, true), "recovering", false},
 		"foreign, from the backup":       {recovering(now, false), "recovering", false},
 		"foreign, fetched since":         {recovering(now-3600, false), "", true},
@@ -61,13 +73,15 @@ func (h histories) Events(trust.Province, string, statuslog.Kind, trust.Subject)
 }
 
 func TestReadsAreChargedAndEndWithTheRequest(t *testing.T) {
-	v, ended := view(func(*registry.View, *registry.Province) {}), make(chan struct{})
+	v := view(func(*registry.View, *registry.Province) {})
+	ended := make(chan struct{})
 	read := func(length int, b *budget.Budget) error {
 		log := must(v.Log(histories{length: length}, here, now, b))
 		_, err := log.Events("a", statuslog.KindCredential, trust.Subject{1})
 		return err
 	}
-	short, long := read(9, budget.New(10*budget.Lookup, ended)), read(10, budget.New(10*budget.Lookup, ended))
+	short := read(9, budget.New(10*budget.Lookup, ended))
+	long := read(10, budget.New(10*budget.Lookup, ended))
 	if short != nil || !errors.Is(long, budget.ErrSpent) {
 		t.Errorf("Events() = %v within the budget and %v beyond it, want nil and %v", short, long, budget.ErrSpent)
 	}

@@ -75,7 +75,8 @@ func (x *index) findPartitions() (found partitions) {
 		return found
 	}
 	found.whole = x.of.Evaluated()
-	byID, named := map[partitionID]*CRLPartition{}, map[*CRLPartition]map[string]bool{}
+	byID := map[partitionID]*CRLPartition{}
+	named := map[*CRLPartition]map[string]bool{}
 	for _, a := range found.whole.Anchors {
 		if len(a.CRLs) == 0 {
 			continue
@@ -84,12 +85,15 @@ func (x *index) findPartitions() (found partitions) {
 		p := byID[id]
 		if p == nil {
 			p = &CRLPartition{CA: id.ca, Point: id.point, Series: x.partition(id).Series, points: a.CRLPoints()}
-			found.all, byID[id], named[p] = append(found.all, p), p, map[string]bool{}
+			found.all = append(found.all, p)
+			byID[id] = p
+			named[p] = map[string]bool{}
 		}
 		p.Anchors = append(p.Anchors, a)
 		for _, address := range a.CRLs {
 			if !named[p][address] {
-				named[p][address], p.Addresses = true, append(p.Addresses, address)
+				named[p][address] = true
+				p.Addresses = append(p.Addresses, address)
 			}
 		}
 	}
@@ -173,11 +177,13 @@ func (x *index) atPoint(at partitionID) (id partitionID, found bool) {
 // findPoints returns the results of atPoint for all points.
 func (x *index) findPoints() map[partitionID]partitionID {
 	var ids []partitionID
-	points, addressed := map[partitionID][]crladdress.Point{}, map[[2]partitionID]bool{}
+	points := map[partitionID][]crladdress.Point{}
+	addressed := map[[2]partitionID]bool{}
 	for a := range x.of.Flagged(list.WithCRLs).Anchors() {
 		id := idOf(a)
 		if points[id] == nil {
-			ids, points[id] = append(ids, id), a.CRLPoints()
+			ids = append(ids, id)
+			points[id] = a.CRLPoints()
 		}
 		for _, address := range a.CRLs {
 			addressed[[2]partitionID{id, {id.ca, crladdress.PointOf(address)}}] = true

@@ -78,7 +78,10 @@ func TestAge(t *testing.T) {
 		{"fresh", func(*registry.View, *registry.Province) {}, registry.Fresh, registry.PartNone},
 		{"head at maxHeadAge", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 300 }, registry.Fresh, registry.PartNone},
 		{"head of an earlier epoch", func(_ *registry.View, p *registry.Province) { p.Entry.Epoch++ }, registry.Unavailable, registry.PartEpoch},
-		{"fewer leaves than the head pins", func(_ *registry.View, p *registry.Province) { p.Head.Log.Size, p.Log.Size = 2, 1 }, registry.Unavailable, registry.PartHead},
+		{"fewer leaves than the head pins", func(_ *registry.View, p *registry.Province) {
+			p.Head.Log.Size = 2
+			p.Log.Size = 1
+		}, registry.Unavailable, registry.PartHead},
 		{"head older", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 301 }, registry.Stale, registry.PartHead},
 		{"head of a clock ahead", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now + 30 }, registry.Fresh, registry.PartNone},
 		{"own head too", func(_ *registry.View, p *registry.Province) {
@@ -97,57 +100,85 @@ func TestAge(t *testing.T) {
 		}, registry.Fresh, registry.PartNone},
 		{"trust list", func(_ *registry.View, p *registry.Province) { p.List.NextUpdate = now - 1 }, registry.Stale, registry.PartTrustList},
 		{"trust list and head: the first of equals", func(_ *registry.View, p *registry.Province) {
-			p.List.NextUpdate, p.Head.Issued = now-1, now-301
+			p.List.NextUpdate = now - 1
+			p.Head.Issued = now - 301
 		}, registry.Stale, registry.PartTrustList},
 		{"trust list stale, head past grace: the worse", func(_ *registry.View, p *registry.Province) {
-			p.List.NextUpdate, p.Head.Issued = now-1, now-301-day
+			p.List.NextUpdate = now - 1
+			p.Head.Issued = now - 301 - day
 		}, registry.Expired, registry.PartHead},
 		{"national list", func(v *registry.View, _ *registry.Province) { v.National.NextUpdate = now - 1 }, registry.Stale, registry.PartNationalList},
 		{"contested", func(v *registry.View, _ *registry.Province) { v.Contested = true }, registry.Stale, registry.PartNationalFork},
-		{"contested and past grace", func(v *registry.View, _ *registry.Province) { v.Contested, v.National.NextUpdate = true, now-1-day }, registry.Expired, registry.PartNationalList},
+		{"contested and past grace", func(v *registry.View, _ *registry.Province) {
+			v.Contested = true
+			v.National.NextUpdate = now - 1 - day
+		}, registry.Expired, registry.PartNationalList},
 		{"newer national list named", func(_ *registry.View, p *registry.Province) { p.Head.NationalList.Sequence = 4 }, registry.Stale, registry.PartNationalHead},
 		{"newer national list named by a suspended province", func(_ *registry.View, p *registry.Province) {
-			p.Head.NationalList.Sequence, p.Entry.Status = 4, national.Suspended
+			p.Head.NationalList.Sequence = 4
+			p.Entry.Status = national.Suspended
 		}, registry.Fresh, registry.PartNone},
 		{"newer national list named by an equivocating province", func(_ *registry.View, p *registry.Province) {
-			p.Head.NationalList.Sequence, p.Equivocation = 4, &registry.Evidence{}
+			p.Head.NationalList.Sequence = 4
+			p.Equivocation = &registry.Evidence{}
 		}, registry.Stale, registry.PartEquivocation},
 		{"no list", func(_ *registry.View, p *registry.Province) { p.List = nil }, registry.Unavailable, registry.PartTrustList},
-		{"list keys dropped", func(_ *registry.View, p *registry.Province) { p.ListKeysRevoked, p.List.NextUpdate = true, now-1 }, registry.Unavailable, registry.PartListKeys},
-		{"log dropped", func(_ *registry.View, p *registry.Province) { p.Head.Log.Size, p.Log.Size = 3, 0 }, registry.Unavailable, registry.PartHead},
+		{"list keys dropped", func(_ *registry.View, p *registry.Province) {
+			p.ListKeysRevoked = true
+			p.List.NextUpdate = now - 1
+		}, registry.Unavailable, registry.PartListKeys},
+		{"log dropped", func(_ *registry.View, p *registry.Province) {
+			p.Head.Log.Size = 3
+			p.Log.Size = 0
+		}, registry.Unavailable, registry.PartHead},
 		{"no head", func(_ *registry.View, p *registry.Province) { p.Head = nil }, registry.Unavailable, registry.PartHead},
 		{"no entry", func(_ *registry.View, p *registry.Province) { p.Entry = nil }, registry.Unavailable, registry.PartTrustList},
 		{"no national list", func(v *registry.View, _ *registry.Province) { v.National = nil }, registry.Unavailable, registry.PartNationalList},
 		{"withdrawn, last head", func(_ *registry.View, p *registry.Province) {
-			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Digest: p.Head.Digest}
-			p.Head.Issued, p.List.NextUpdate = now-100*day, now-90*day
+			p.Entry.Status = national.Withdrawn
+			p.Entry.LastHead = &national.HeadRef{Digest: p.Head.Digest}
+			p.Head.Issued = now - 100*day
+			p.List.NextUpdate = now - 90*day
 		}, registry.Fresh, registry.PartNone},
 		{"withdrawn, last head, list keys dropped", func(_ *registry.View, p *registry.Province) {
-			p.Entry.Status, p.Entry.LastHead, p.ListKeysRevoked = national.Withdrawn, &national.HeadRef{Digest: p.Head.Digest}, true
+			p.Entry.Status = national.Withdrawn
+			p.Entry.LastHead = &national.HeadRef{Digest: p.Head.Digest}
+			p.ListKeysRevoked = true
 		}, registry.Unavailable, registry.PartListKeys}, // the same as for later members, which reject that list
 		{"withdrawn, another head", func(_ *registry.View, p *registry.Province) {
-			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Sequence: 1, Digest: trust.Digest{8}}
+			p.Entry.Status = national.Withdrawn
+			p.Entry.LastHead = &national.HeadRef{Sequence: 1, Digest: trust.Digest{8}}
 			p.Head.Issued = now - 100*day
 		}, registry.Expired, registry.PartHead},
 		{"withdrawn, an earlier head", func(_ *registry.View, p *registry.Province) {
-			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Sequence: 2, Digest: trust.Digest{8}}
+			p.Entry.Status = national.Withdrawn
+			p.Entry.LastHead = &national.HeadRef{Sequence: 2, Digest: trust.Digest{8}}
 			p.Head.Issued = now - 100*day
 		}, registry.Expired, registry.PartHead},
 		{"withdrawn, a later head", func(_ *registry.View, p *registry.Province) {
-			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Sequence: 1, Digest: trust.Digest{8}}
-			p.Head.Sequence, p.Head.Issued, p.List.NextUpdate = 2, now-100*day, now-90*day
+			p.Entry.Status = national.Withdrawn
+			p.Entry.LastHead = &national.HeadRef{Sequence: 1, Digest: trust.Digest{8}}
+			p.Head.Sequence = 2
+			p.Head.Issued = now - 100*day
+			p.List.NextUpdate = now - 90*day
 		}, registry.Fresh, registry.PartNone},
 		{"withdrawn, a later head of another epoch", func(_ *registry.View, p *registry.Province) {
-			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Epoch: 2, Sequence: 1, Digest: trust.Digest{8}}
-			p.Head.Sequence, p.Head.Issued = 2, now-100*day
+			p.Entry.Status = national.Withdrawn
+			p.Entry.LastHead = &national.HeadRef{Epoch: 2, Sequence: 1, Digest: trust.Digest{8}}
+			p.Head.Sequence = 2
+			p.Head.Issued = now - 100*day
 		}, registry.Expired, registry.PartHead},
 		{"withdrawn, a later head, two tongues", func(_ *registry.View, p *registry.Province) {
-			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Sequence: 1, Digest: trust.Digest{8}}
-			p.Head.Sequence, p.Equivocation = 2, &registry.Evidence{}
+			p.Entry.Status = national.Withdrawn
+			p.Entry.LastHead = &national.HeadRef{Sequence: 1, Digest: trust.Digest{8}}
+			p.Head.Sequence = 2
+			p.Equivocation = &registry.Evidence{}
 		}, registry.Stale, registry.PartEquivocation},
 		{"withdrawn, a later head, list keys dropped", func(_ *registry.View, p *registry.Province) {
-			p.Entry.Status, p.Entry.LastHead = national.Withdrawn, &national.HeadRef{Sequence: 1, Digest: trust.Digest{8}}
-			p.Head.Sequence, p.ListKeysRevoked = 2, true
+			p.Entry.Status = national.Withdrawn
+			p.Entry.LastHead = &national.HeadRef{Sequence: 1, Digest: trust.Digest{8}}
+			p.Head.Sequence = 2
+			p.ListKeysRevoked = true
 		}, registry.Unavailable, registry.PartListKeys},
 	} {
 		v := view(r.change)
@@ -172,8 +203,11 @@ func ids(anchors []*list.Anchored) (found []string) {
 }
 
 func TestCandidates(t *testing.T) {
-	one, two := must(sm2sig.Generate(rand.Reader)), must(sm2sig.Generate(rand.Reader))
-	a, b, renewed := certificate(one, "a"), certificate(two, "b"), certificate(one, "a renewed")
+	one := must(sm2sig.Generate(rand.Reader))
+	two := must(sm2sig.Generate(rand.Reader))
+	a := certificate(one, "a")
+	b := certificate(two, "b")
+	renewed := certificate(one, "a renewed")
 	ca := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "ca", NotBefore: now - day, NotAfter: now + day, CA: true, PathLen: -1}, two))
 	speaking := anchorOf("ca", ca)
 	speaking.Subjects = []string{"11310000000000000X"}
@@ -232,7 +266,8 @@ func candidates(v *registry.View, c *credential.Credential) (found []*list.Ancho
 
 // TestChainedCA: a CA that chains to a national root signs no credential itself.
 func TestChainedCA(t *testing.T) {
-	rootKey, caKey := must(sm2sig.Generate(rand.Reader)), must(sm2sig.Generate(rand.Reader))
+	rootKey := must(sm2sig.Generate(rand.Reader))
+	caKey := must(sm2sig.Generate(rand.Reader))
 	template := certs.Template{CommonName: "root", NotBefore: now - day, NotAfter: now + day, CA: true, PathLen: -1}
 	root := must(certs.Parse(must(certs.SelfSigned(rand.Reader, template, rootKey))))
 	template.CommonName = "ca"
@@ -291,7 +326,8 @@ func TestNextView(t *testing.T) {
 	next.Head = headOf(here, now+1)
 	second := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: &next}})
 	c := &credential.Credential{Province: here}
-	a, b := candidates(first, c), candidates(second, c)
+	a := candidates(first, c)
+	b := candidates(second, c)
 	if len(a) != 1 || len(b) != 1 || a[0] != b[0] {
 		t.Errorf("Candidates of a copied province = %v, want those before it, %v", ids(b), ids(a))
 	}

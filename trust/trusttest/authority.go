@@ -49,7 +49,8 @@ func (p *Province) AddAuthority(g Grant) *Authority {
 	} else {
 		anchor.StatusKeys = []list.StatusKey{{Key: a.StatusKey.Public()}}
 	}
-	p.Authorities, p.NewAnchors = append(p.Authorities, a), append(p.NewAnchors, anchor)
+	p.Authorities = append(p.Authorities, a)
+	p.NewAnchors = append(p.NewAnchors, anchor)
 	return a
 }
 
@@ -76,7 +77,9 @@ func BareAnchor(id string, certificate []byte) list.Anchor {
 // Anchor returns an issuer anchor for HT1 codes, without credential types. Its grant and its status log coverage start with the certificate.
 func Anchor(id, authority string, c *certs.Certificate) list.Anchor {
 	a := BareAnchor(id, c.Raw)
-	a.Authority, a.Formats, a.Since = authority, []string{qrcode.FormatHT1}, c.NotBefore
+	a.Authority = authority
+	a.Formats = []string{qrcode.FormatHT1}
+	a.Since = c.NotBefore
 	a.StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: c.NotBefore}
 	return a
 }

@@ -23,7 +23,8 @@ func newRoot(key *sm2sig.PrivateKey, now trust.Time) *CA {
 
 // Certify issues a certificate for key. If t has no validity period, the certificate gets that of the CA.
 func (ca *CA) Certify(t certs.Template, key *sm2sig.PublicKey) *certs.Certificate {
-	t.NotBefore, t.NotAfter = cmp.Or(t.NotBefore, ca.Certificate.NotBefore), cmp.Or(t.NotAfter, ca.Certificate.NotAfter)
+	t.NotBefore = cmp.Or(t.NotBefore, ca.Certificate.NotBefore)
+	t.NotAfter = cmp.Or(t.NotAfter, ca.Certificate.NotAfter)
 	return Must(certs.Parse(Must(certs.Issue(rand.Reader, t, key, ca.Certificate, ca.Key))))
 }
 

@@ -62,7 +62,8 @@ func (p *Province) DraftList() *list.List {
 	}
 	l.Number++
 	if now := p.world.Now(); now > l.Issued {
-		l.Issued, l.NextUpdate = now, now+p.ListLifetime
+		l.Issued = now
+		l.NextUpdate = now + p.ListLifetime
 	}
 	l.Anchors = slices.Concat(l.Anchors, p.NewAnchors)
 	slices.SortFunc(l.Anchors, func(a, b list.Anchor) int { return cmp.Compare(a.ID, b.ID) })
@@ -81,7 +82,8 @@ func (p *Province) NextList(change func(*list.List)) *list.Document {
 // RecordList appends a signed draft to Lists.
 func (p *Province) RecordList(envelope []byte) *list.Document {
 	d := Must(list.Read(envelope))
-	p.Lists, p.NewAnchors = append(p.Lists, d), nil
+	p.Lists = append(p.Lists, d)
+	p.NewAnchors = nil
 	return d
 }
 
@@ -94,7 +96,8 @@ func (p *Province) Append(recorded trust.Time, signed []byte) {
 
 // NextHead signs the next head over the latest lists and the log, and appends it to Heads. change, which may be nil, edits the head first.
 func (p *Province) NextHead(issued trust.Time, change func(*head.Head)) *head.Document {
-	l, n := p.Lists[len(p.Lists)-1], p.world.National()
+	l := p.Lists[len(p.Lists)-1]
+	n := p.world.National()
 	entry, _ := n.Province(p.Code)
 	h := head.Head{
 		Version:      head.FormatVersion,
@@ -119,6 +122,7 @@ func (p *Province) NextHead(issued trust.Time, change func(*head.Head)) *head.Do
 
 // Restart empties the status log, as if the cluster had lost its data. It keeps the lists and heads, and returns p.
 func (p *Province) Restart() *Province {
-	p.Leaves, p.Tree = nil, statuslog.NewTree()
+	p.Leaves = nil
+	p.Tree = statuslog.NewTree()
 	return p
 }

@@ -80,7 +80,8 @@ const nationalThreshold = 2
 
 // NewWorld returns a world without provinces or lists. Call Admit, then NextNational.
 func NewWorld(cfg Config) *World {
-	cfg.Keys, cfg.Policy = cmp.Or(cfg.Keys, new(Keyring)), cmp.Or(cfg.Policy, national.DefaultPolicy())
+	cfg.Keys = cmp.Or(cfg.Keys, new(Keyring))
+	cfg.Policy = cmp.Or(cfg.Policy, national.DefaultPolicy())
 	w := &World{cfg: cfg, Provinces: map[trust.Province]*Province{}}
 	w.Root = newRoot(cfg.Keys.Key("root"), w.Now())
 	if cfg.Roots == nil {
@@ -112,7 +113,8 @@ func (w *World) Admit(code trust.Province) *Province {
 		Algorithms:    []string{"SM2"},
 		Types:         []string{"*"},
 	}
-	w.Provinces[code], w.admitted = p, append(w.admitted, p)
+	w.Provinces[code] = p
+	w.admitted = append(w.admitted, p)
 	return p
 }
 
@@ -139,7 +141,8 @@ func (w *World) NextNational(change func(*national.List)) *national.Document {
 
 // RecordNational appends a signed draft to Chain, and returns it.
 func (w *World) RecordNational(d *national.Document) *national.Document {
-	w.Chain, w.admitted = append(w.Chain, d), nil
+	w.Chain = append(w.Chain, d)
+	w.admitted = nil
 	return d
 }
 
@@ -166,11 +169,14 @@ func (w *World) DraftNational(prev *national.Document) *national.List {
 		}
 	} else {
 		l = prev.List
-		l.Previous, l.Provinces, l.Keys = prev.Digest, slices.Clone(l.Provinces), slices.Clone(l.Keys)
+		l.Previous = prev.Digest
+		l.Provinces = slices.Clone(l.Provinces)
+		l.Keys = slices.Clone(l.Keys)
 	}
 	l.Sequence++
 	if now := w.Now(); now > l.Issued {
-		l.Issued, l.NextUpdate = now, now+30*Day
+		l.Issued = now
+		l.NextUpdate = now + 30*Day
 	}
 	for _, p := range w.admitted {
 		l.Provinces = append(l.Provinces, p.Entry)

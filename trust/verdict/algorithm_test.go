@@ -19,7 +19,10 @@ func rsaSigned(bits int, granted bool, after func(ofdtest.Files) ofdtest.Files) 
 	return rsaSignedWith(nil, bits, granted, after)
 }
 
-var sha384, sha512 = asn1.ObjectIdentifier{2, 16, 840, 1, 101, 3, 4, 2, 2}, asn1.ObjectIdentifier{2, 16, 840, 1, 101, 3, 4, 2, 3}
+var (
+	sha384 = asn1.ObjectIdentifier{2, 16, 840, 1, 101, 3, 4, 2, 2}
+	sha512 = asn1.ObjectIdentifier{2, 16, 840, 1, 101, 3, 4, 2, 3}
+)
 
 // rsaSignedWith uses one digest for the signature and the references. nil stands for SHA-256 and SM3.
 func rsaSignedWith(digest asn1.ObjectIdentifier, bits int, granted bool, after func(ofdtest.Files) ofdtest.Files) func(*world) {

@@ -22,7 +22,10 @@ func rangeOfSignature(f ofdtest.Files, index int) trust.Digest {
 }
 
 func TestOFDWithoutAnIdentifier(t *testing.T) {
-	const affirmed, revoked = statuslog.StatusValid, statuslog.StatusRevoked
+	const (
+		affirmed = statuslog.StatusValid
+		revoked  = statuslog.StatusRevoked
+	)
 	signing := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
 	sign := func(metadata ...string) ofdtest.Files { return ofdtest.Document(metadata...).Sign(t, signing) }
 	withoutEntry := signing
@@ -63,7 +66,8 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 		for _, coverage := range []list.Coverage{{Kind: list.CoverageNone}, {Kind: list.CoverageLog, Since: grant}} {
 			w := newWorld(t)
 			w.pdfWorld()
-			w.police().Formats, w.police().StatusCoverage = []string{ofd.Format}, coverage
+			w.police().Formats = []string{ofd.Format}
+			w.police().StatusCoverage = coverage
 			if row.status != 0 {
 				affirms(police, rangeOfSignature(row.files, 0))(w)
 			}

@@ -40,10 +40,14 @@ var barredBy = map[string]Finding{query.Revoked: CredentialRevoked, query.Suspen
 // code, or if none of the licences is in force.
 func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *query.Answer) *Verdict {
 	v := newVerdict(in)
-	v.Basis, v.Home = ByHome, &code
-	code.Query, code.Province, code.Compared = a.ID, q.Home, stated(q)
+	v.Basis = ByHome
+	v.Home = &code
+	code.Query = a.ID
+	code.Province = q.Home
+	code.Compared = stated(q)
 	if p := listedProvince(view, q.Home); p != nil {
-		code.ProvinceZH, code.ProvinceEN = p.Entry.NameZH, p.Entry.NameEN
+		code.ProvinceZH = p.Entry.NameZH
+		code.ProvinceEN = p.Entry.NameEN
 		v.Evidence.NationalList = view.National.Sequence
 		if p.List != nil {
 			v.Evidence.TrustList = &ListVersion{Epoch: p.List.Epoch, Version: p.List.Number}
@@ -75,7 +79,8 @@ func OfHome(view *registry.View, in Input, code HomeAnswer, q *query.Query, a *q
 		code.Match = a.Match
 		v.report(CodeOfAnother, "")
 	default:
-		code.Match, code.Licences = a.Match, licences
+		code.Match = a.Match
+		code.Licences = licences
 		v.judgeShown()
 	}
 	return v.conclude()
@@ -93,7 +98,9 @@ func stated(q *query.Query) (names []string) {
 
 // judgeShown reports the statuses. One licence in force says nothing about another that the clerk may be interested in.
 func (v *Verdict) judgeShown() {
-	all, active, barred := v.Home.Licences, 0, 0
+	all := v.Home.Licences
+	active := 0
+	barred := 0
 	for _, l := range all {
 		if l.Status == query.Active {
 			active++

@@ -33,7 +33,8 @@ func sensitive(w *world) {
 }
 
 func TestTheCatalogueNamesTheType(t *testing.T) {
-	both, other := []national.CredentialType{residenceEntry, healthEntry}, []national.CredentialType{healthEntry}
+	both := []national.CredentialType{residenceEntry, healthEntry}
+	other := []national.CredentialType{healthEntry}
 	for _, r := range []struct {
 		entries    []national.CredentialType
 		face, want string
@@ -82,7 +83,10 @@ func TestAReceiptDoesNotNameAForgery(t *testing.T) {
 }
 
 func TestTheCatalogueNamesWhatAHomeShows(t *testing.T) {
-	const listed, local = "11100000000013127D001", "11100000000013127D999"
+	const (
+		listed = "11100000000013127D001"
+		local  = "11100000000013127D999"
+	)
 	w := newWorld(t)
 	catalogued(w, national.CredentialType{Code: listed, NameZH: "居民身份证", NameEN: "Identity card", DefinedBy: "公安部"})
 	shown := func(code, name string) query.Shown {

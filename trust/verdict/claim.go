@@ -49,7 +49,8 @@ func (j *judgement) readClaim() claim {
 	chain := readCarried(j.cred.Chain, j.cred.Signer)
 	c := claim{unreadable: chain.err}
 	if len(chain.certificates) > 0 {
-		c.leaf, c.code = chain.certificates[0], creditCode(chain.certificates[0])
+		c.leaf = chain.certificates[0]
+		c.code = creditCode(chain.certificates[0])
 		search := signerSearch{view: j.view, cred: j.cred, budget: j.in.Budget}
 		c.signed = search.verifyUnder(c.leaf)
 		j.findRoot(&c, chain.certificates)
@@ -104,7 +105,8 @@ func (j *judgement) homesOf(authority string) []trust.Province {
 
 // findRoot looks for a path from the carried certificates to a national root, also through the CAs that any province lists.
 func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
-	between, seen := slices.Clone(carried), map[certs.Name]bool{}
+	between := slices.Clone(carried)
+	seen := map[certs.Name]bool{}
 	for i := 0; i < len(between) && len(seen) < maxCandidates; i++ {
 		name := between[i].Issuer()
 		if seen[name] {
@@ -168,7 +170,9 @@ func (c *claim) authoritiesIn(code trust.Province) (authorities []string) {
 func (c *claim) describe(cred *credential.Credential) *Claimed {
 	d := &Claimed{Authority: printable(cmp.Or(cred.Authority, c.code)), ChainsToRoot: c.rooted}
 	if c.leaf != nil {
-		d.Name, d.CertifiedBy, d.Signed = printable(c.leaf.DisplayName()), printable(c.leaf.IssuerText), c.signed == nil
+		d.Name = printable(c.leaf.DisplayName())
+		d.CertifiedBy = printable(c.leaf.IssuerText)
+		d.Signed = c.signed == nil
 	}
 	if len(cred.Seals) > 0 && cred.Seals[0].Additional == nil {
 		d.Seal = printable(cred.Seals[0].Name)

@@ -43,17 +43,24 @@ func TestConformanceLapses(t *testing.T) {
 	} {
 		c := must(formats.Read(string(read(file)), nil))
 		w := newWorld(t)
-		w.c, w.q.Now = c, must(trust.ParseTime("2027-01-10T00:00:00Z"))
-		w.national.NextUpdate, w.national.Issued, w.national.Roots = w.q.Now+day, w.q.Now-day, append(w.national.Roots, certificate("ca"))
-		w.lists[shanghai].Issued, w.lists[shanghai].NextUpdate, w.lists[shanghai].Anchors = w.q.Now-day, w.q.Now+day, []list.Anchor{}
+		w.c = c
+		w.q.Now = must(trust.ParseTime("2027-01-10T00:00:00Z"))
+		w.national.NextUpdate = w.q.Now + day
+		w.national.Issued = w.q.Now - day
+		w.national.Roots = append(w.national.Roots, certificate("ca"))
+		w.lists[shanghai].Issued = w.q.Now - day
+		w.lists[shanghai].NextUpdate = w.q.Now + day
+		w.lists[shanghai].Anchors = []list.Anchor{}
 		w.age(10)
 		if v := w.judge(); !slices.Equal(findingsOf(v), notEnrolled) || !v.Claimed.Signed || !v.Claimed.ChainsToRoot {
 			t.Errorf("%s, nobody listed: %v %+v, want only issuer-not-enrolled, signed and chained", file, findingsOf(v), v.Claimed)
 		}
 		for _, name := range []string{"maker", "maker-code", "maker-ended", "maker-server", "signer", "stamper-plain"} {
 			a := anchor(name, c.Authority, certificate(name))
-			a.Since, a.StatusCoverage = must(trust.ParseTime("2024-01-01T00:00:00Z")), list.Coverage{Kind: list.CoverageNone}
-			a.Formats, a.CredentialTypes = []string{"OFD"}, []string{c.Type}
+			a.Since = must(trust.ParseTime("2024-01-01T00:00:00Z"))
+			a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
+			a.Formats = []string{"OFD"}
+			a.CredentialTypes = []string{c.Type}
 			a.Roles = map[string][]list.Role{"ma": {list.RoleSealMaker}, "si": {list.RoleIssuer}, "st": {list.RoleTimeStamp}}[name[:2]]
 			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 		}
@@ -70,7 +77,8 @@ func TestConformanceLapses(t *testing.T) {
 
 // TestConformanceUnlisted judges other makers' files while nobody lists their issuers. Only the one that was tampered with is invalid.
 func TestConformanceUnlisted(t *testing.T) {
-	dir, claimed := conformance.Dir(t), 0
+	dir := conformance.Dir(t)
+	claimed := 0
 	for _, pattern := range []string{"ofd/*.ofd", "../cases/real/*.ofd", "../cases/real/sm2*.pdf"} {
 		for _, file := range must(filepath.Glob(filepath.Join(dir, pattern))) {
 			c, err := formats.Read(string(must(os.ReadFile(file))), nil)
@@ -129,12 +137,16 @@ func TestConformanceSealStatus(t *testing.T) {
 				{aboutSeal(subject, library, sealLost, c.Issued-day), ""},
 			} {
 				w := newWorld(t)
-				w.c, w.q.Now = c, max(now, c.Issued+day)
+				w.c = c
+				w.q.Now = max(now, c.Issued+day)
 				// They are single signers, because the CAs of the real documents are not available.
 				w.national.Roots = slices.CompactFunc([][]byte{c.Signer.Raw, c.Seals[0].Maker.Raw}, bytes.Equal)
-				issuer, maker := anchor("police", police, c.Signer.Raw), anchor("maker", cityHall, c.Seals[0].Maker.Raw)
-				maker.Roles, maker.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
-				issuer.Since, maker.Since = c.Issued-day, c.Issued-day
+				issuer := anchor("police", police, c.Signer.Raw)
+				maker := anchor("maker", cityHall, c.Seals[0].Maker.Raw)
+				maker.Roles = []list.Role{list.RoleSealMaker}
+				maker.CredentialTypes = []string{}
+				issuer.Since = c.Issued - day
+				maker.Since = c.Issued - day
 				w.lists[shanghai].Anchors = []list.Anchor{maker, issuer}
 				before := w.judge()
 				if before.Issuer == nil { // the sample's signature is broken
@@ -227,10 +239,16 @@ func TestConformanceMakersHabits(t *testing.T) {
 		}
 		w := newWorld(t)
 		w.sealed(plain)
-		w.c, w.national.Roots = c, append(w.national.Roots, certificate("ca"))
-		issuer, maker := w.police(), w.anchor(shanghai, "second")
-		issuer.Certificate, issuer.Authority, issuer.CredentialTypes, issuer.Since = certificate("signer"), c.Authority, []string{c.Type}, ofdtest.Begin
-		maker.Certificate, maker.Since = certificate("maker"), ofdtest.Begin
+		w.c = c
+		w.national.Roots = append(w.national.Roots, certificate("ca"))
+		issuer := w.police()
+		maker := w.anchor(shanghai, "second")
+		issuer.Certificate = certificate("signer")
+		issuer.Authority = c.Authority
+		issuer.CredentialTypes = []string{c.Type}
+		issuer.Since = ofdtest.Begin
+		maker.Certificate = certificate("maker")
+		maker.Since = ofdtest.Begin
 		var defects []string
 		for _, d := range c.Defects {
 			defects = append(defects, d.Detail)
@@ -253,9 +271,11 @@ func TestConformanceSealedPDF(t *testing.T) {
 	w.lists[shanghai].Anchors = nil
 	for _, name := range []string{"maker", "rsa-signer", "signer"} {
 		a := anchor(name, police, certificate(name))
-		a.Formats, a.Since = []string{pdf.Format}, ofdtest.Begin
+		a.Formats = []string{pdf.Format}
+		a.Since = ofdtest.Begin
 		if name == "maker" {
-			a.Roles, a.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
+			a.Roles = []list.Role{list.RoleSealMaker}
+			a.CredentialTypes = []string{}
 		}
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 	}
@@ -296,7 +316,8 @@ func TestConformanceCodes(t *testing.T) {
 			shape("yibao", "", 28, 28, pattern.Digits, pattern.Live),
 		},
 	}
-	w, homeOf := newWorld(t), map[string]trust.Province{}
+	w := newWorld(t)
+	homeOf := map[string]trust.Province{}
 	for home, patterns := range homes {
 		for _, p := range patterns {
 			homeOf[p.ID] = home
@@ -313,7 +334,9 @@ func TestConformanceCodes(t *testing.T) {
 		if len(row) != 4 || homeOf[row[0]] == "" {
 			continue
 		}
-		name, kind, text := row[0], pattern.Kind(row[2]), row[3]
+		name := row[0]
+		kind := pattern.Kind(row[2])
+		text := row[3]
 		if v, _ := newWorld(t).scan(text); v.Result != verdict.NotRead {
 			t.Errorf("%s without a grant = %s, want not-read", name, v.Result)
 		}

@@ -188,7 +188,8 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 		row.change(c.world)
 		successor := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal, Originals: originals}
 		for form, file := range allCopies(c.file, c.q.Now, successor) {
-			original, v := c.verify(c.file), c.verify(file)
+			original := c.verify(c.file)
+			v := c.verify(file)
 			if original.Result != row.want || v.Result != row.want {
 				t.Errorf("%s: original %s, %s %s %v, want %s", name, original.Result, form, v.Result, v.Reasons, row.want)
 			}
@@ -198,7 +199,8 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 
 // The copy maker is the anchor "ca" with the key leafKey. It forges each file itself.
 func TestCopyMakerSealsOnlyCopies(t *testing.T) {
-	k, held := keys(), []*statuslog.SubjectKey{subjectKey(1)}
+	k := keys()
+	held := []*statuslog.SubjectKey{subjectKey(1)}
 	of := func(signer []byte) string {
 		return fmt.Sprint(int64(issued), " ", strings.Repeat("1", 64), " ", base64.StdEncoding.EncodeToString(signer))
 	}
@@ -222,7 +224,10 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 		"a type that it lacks":         {good, func(w *world) { w.anchor(shanghai, "ca").CredentialTypes = []string{} }, verdict.Indeterminate, verdict.TypeNotGranted},
 		"a type that the issuer lacks": {good, func(w *world) { w.police().CredentialTypes = []string{} }, verdict.Indeterminate, verdict.TypeNotGranted},
 		"another authority's issuer, for a file that names no authority": {
-			good, func(w *world) { w.police().Authority, w.c.Authority = cityHall, "" }, verdict.Invalid, verdict.AuthorityMismatch,
+			good, func(w *world) {
+				w.police().Authority = cityHall
+				w.c.Authority = ""
+			}, verdict.Invalid, verdict.AuthorityMismatch,
 		},
 		"revoked":                      {good, under(held[0], police, 1, statuslog.StatusRevoked), verdict.Invalid, verdict.CredentialRevoked},
 		"before the issuer's coverage": {good, func(w *world) { w.police().StatusCoverage.Since = now + 1 }, verdict.Indeterminate, verdict.StatusNotCovered},
@@ -233,15 +238,20 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 		}, verdict.Invalid, verdict.CertificateRevoked},
 		"a stolen key": {good, func(w *world) {
 			a := w.anchor(shanghai, "ca")
-			a.CompromisedSince, a.LastTrustedIndex = issued, new(uint64)
+			a.CompromisedSince = issued
+			a.LastTrustedIndex = new(uint64)
 		}, verdict.Invalid, verdict.KeyCompromised},
 	} {
 		w := newWorld(t)
 		identified(held, held)(w)
-		w.sealed(func(x *sealing) { x.carried, x.metadata = true, row.metadata })
+		w.sealed(func(x *sealing) {
+			x.carried = true
+			x.metadata = row.metadata
+		})
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
 		maker := w.anchor(shanghai, "ca")
-		maker.Roles, maker.StatusKeys = []list.Role{list.RoleCopyMaker}, []list.StatusKey{}
+		maker.Roles = []list.Role{list.RoleCopyMaker}
+		maker.StatusKeys = []list.StatusKey{}
 		if row.change != nil {
 			row.change(w)
 		}

@@ -77,13 +77,15 @@ func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 // of a single signer or of a maker, an odd usage is only a note. So is a maker's expiry: it states the date of its seal itself, and the
 // expiry would stop no thief.
 func (j *judgement) judgePath(v *Verdict, use *keyUse) {
-	path, purpose := use.path, certs.SignDocuments
+	path := use.path
+	purpose := certs.SignDocuments
 	maker := use.role == list.RoleSealMaker && use.carried == 0
 	named := maker || (len(path) == 1 && !path[0].CA)
 	if maker {
 		path = path[:1]
 	} else if use.role == list.RoleTimeStamp {
-		purpose, named = certs.StampTime, false
+		purpose = certs.StampTime
+		named = false
 	}
 	err := path[0].CanSign(purpose)
 	if err == nil {
@@ -162,7 +164,8 @@ func (j *judgement) judgeTheft(v *Verdict, use *keyUse, key registry.ListedKey) 
 	if len(marked) == 0 {
 		return
 	}
-	first, trusted := marked[0], *marked[0].LastTrustedIndex
+	first := marked[0]
+	trusted := *marked[0].LastTrustedIndex
 	for _, a := range marked {
 		trusted = min(trusted, *a.LastTrustedIndex)
 		if a.CompromisedSince < first.CompromisedSince {
@@ -239,7 +242,8 @@ func mayBeStolen(s statuslog.Status) bool {
 // judgeCRL checks the presence and the age of the CRL for certificate i of the path. A listed CRL must have arrived, and each further one
 // must arrive in time. A certificate needs none after its expiry, and the data of a withdrawn province does not age.
 func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
-	c, p := use.path[i], use.province
+	c := use.path[i]
+	p := use.province
 	var partition *registry.CRLPartition
 	var newest *statuslog.Entry
 	if i+1 < len(use.path) { // the lists have no CA of a single signer

@@ -24,7 +24,8 @@ import (
 // listAlso adds an anchor of the library to Shanghai's list.
 func (w *world) listAlso(certificate []byte) *list.Anchor {
 	a := anchor("zz", library, certificate)
-	a.Formats, a.StatusCoverage = []string{ofd.Format, pdf.Format}, list.Coverage{Kind: list.CoverageNone}
+	a.Formats = []string{ofd.Format, pdf.Format}
+	a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 	return w.anchor(shanghai, "zz")
 }
@@ -88,7 +89,8 @@ func TestOneRuleForEveryKey(t *testing.T) {
 		"its CRL never arrived": {func(_ *world, a *list.Anchor, _ party) { a.CRLs = []string{crlAddress} }, verdict.Indeterminate},
 		"stolen under another certificate, role and authority": {func(w *world, _ *list.Anchor, p party) {
 			a := w.listAlso(recertified(p.key(), ""))
-			a.Roles, a.CredentialTypes = []list.Role{list.RoleTimeStamp}, []string{}
+			a.Roles = []list.Role{list.RoleTimeStamp}
+			a.CredentialTypes = []string{}
 			stolen(a)
 		}, verdict.Invalid},
 		"stolen in an entry that nodes reject": {func(w *world, a *list.Anchor, _ party) {
@@ -98,14 +100,16 @@ func TestOneRuleForEveryKey(t *testing.T) {
 		}, verdict.Invalid},
 		"another certificate of the key is revoked": {func(w *world, _ *list.Anchor, p party) {
 			a := w.listAlso(recertified(p.key(), ""))
-			a.Roles, a.CredentialTypes = []list.Role{list.RoleTimeStamp}, []string{}
+			a.Roles = []list.Role{list.RoleTimeStamp}
+			a.CredentialTypes = []string{}
 			revoke(w, statuslog.CRLAuthority, a.Certificate)
 		}, verdict.Indeterminate},
 	} {
 		for who, p := range allParties {
 			w := newWorld(t)
 			row.change(w, p.make(w), p)
-			v, want := w.judge(), row.want
+			v := w.judge()
+			want := row.want
 			if p.bad == verdict.TimeStampIgnored { // anybody can remove a stamp, so a bad one harms nothing
 				if v.Result != verdict.Valid || v.Has(verdict.TimeStamped) != (want == verdict.Valid) {
 					t.Errorf("%s, %s: verdict = %s %v, want valid, and the stamp to count: %v", who, name, v.Result, findingsOf(v), want == verdict.Valid)
@@ -143,7 +147,8 @@ func underVendor(w *world) {
 	k := keys()
 	by := ofdtest.Holder{Certificate: holderOf(recertified(k.leafKey, string(must(identifier.MakeUSCC("91", "330108", "00000007"))))), Key: k.leafKey}
 	w.pdfWorld()
-	w.police().Certificate, w.file = by.Certificate.Raw, pdftest.Seal(w.t, pdftest.Document(), messageBy(by)).Data
+	w.police().Certificate = by.Certificate.Raw
+	w.file = pdftest.Seal(w.t, pdftest.Document(), messageBy(by)).Data
 	w.c = must(pdf.Read(w.file, nil))
 	affirms(police, rangeOf(w.file))(w)
 }
@@ -171,8 +176,13 @@ func policeUntil(until trust.Time) change {
 
 var keyRows = func() []row {
 	type said = map[string]statuslog.Status
-	const affirmed, revoked, zone = statuslog.StatusValid, statuslog.StatusRevoked, credential.ZoneError
-	disagree, unclear := codes{verdict.IssuersDisagree}, codes{verdict.TimeZoneUnclear}
+	const (
+		affirmed = statuslog.StatusValid
+		revoked  = statuslog.StatusRevoked
+		zone     = credential.ZoneError
+	)
+	disagree := codes{verdict.IssuersDisagree}
+	unclear := codes{verdict.TimeZoneUnclear}
 	revokeFile := func(w *world) { states(police, rangeOf(w.file), revoked)(w) }
 	return []row{
 		sealRow("a stolen key, in the name of its second authority", verdict.Invalid, codes{verdict.KeyCompromised}, func(w *world) {
@@ -207,7 +217,8 @@ var keyRows = func() []row {
 		{"stolen in one province, granted in another", func(w *world) {
 			twin(w)
 			stolen(w.police())
-			w.c.Province, w.c.Authority = "", ""
+			w.c.Province = ""
+			w.c.Authority = ""
 		}, verdict.Indeterminate, disagree},
 		{"a PDF after its stolen anchor was dropped", steps(shownPDF(0, asIssued), func(w *world) {
 			drop(w, "police")
@@ -254,7 +265,10 @@ var keyRows = func() []row {
 		{"an intermediate CA's CRL that nobody fetches", func(w *world) {
 			k := keys()
 			w.carry(k.deepLeaf, certify("test sub CA", k.subCAKey, k.ca, k.caKey, func(t *certs.Template) {
-				t.Organization, t.OrganizationCode, t.CA, t.CRLs = "Hutong test", "", true, []string{crlAddress}
+				t.Organization = "Hutong test"
+				t.OrganizationCode = ""
+				t.CA = true
+				t.CRLs = []string{crlAddress}
 			}).Raw)
 		}, verdict.Valid, codes{verdict.CRLNotChecked}},
 
@@ -271,7 +285,8 @@ var keyRows = func() []row {
 // Real documents carry CAs that sign with SHA-1, which is not checked.
 func TestCarriedCACastsNoDoubt(t *testing.T) {
 	k := keys()
-	withSM3, withSHA1 := []byte("\x2a\x81\x1c\xcf\x55\x01\x83\x75"), []byte("\x2a\x81\x1c\xcf\x55\x01\x83\x76")
+	withSM3 := []byte("\x2a\x81\x1c\xcf\x55\x01\x83\x75")
+	withSHA1 := []byte("\x2a\x81\x1c\xcf\x55\x01\x83\x76")
 	listed := certify("a stranger", k.leafKey, k.ca, k.caKey, func(t *certs.Template) { t.OrganizationCode = "" }).Raw
 	foreign := certify("a stranger", k.leafKey, k.foreignCA, k.foreignCAKey, func(t *certs.Template) { t.OrganizationCode = "" }).Raw
 	for name, chain := range map[string][][]byte{
@@ -289,7 +304,8 @@ func TestCarriedCACastsNoDoubt(t *testing.T) {
 }
 
 func TestCopyOfAPlatformsPaperIsNoForgery(t *testing.T) {
-	k, c := keys(), &copying{world: newWorld(t)}
+	k := keys()
+	c := &copying{world: newWorld(t)}
 	c.sealed(plain)
 	c.police().Authority = library
 	seal := ofdtest.Seal{Version: 4, Created: grant, From: grant, Until: end, Signers: [][]byte{k.leaf}, Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey}}
@@ -319,7 +335,8 @@ func TestCopyIsNoBetterThanEitherSeal(t *testing.T) {
 		c.sealed(plain)
 		row.change(c.world)
 		a := c.listAlso(maker.Certificate.Raw)
-		a.Roles, a.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
+		a.Roles = []list.Role{list.RoleSealMaker}
+		a.CredentialTypes = []string{}
 		for form, file := range allCopies(c.file, now, copies.Sealer{Key: k.policeKey, Seal: seal}) {
 			if v := c.verify(file); v.Result != row.want {
 				t.Errorf("%s, %s: verdict = %s %v, want %s", name, form, v.Result, findingsOf(v), row.want)

@@ -24,7 +24,8 @@ func (v *Verdict) judgeDemands(c *credential.Credential, r Request) {
 	if v.intact() {
 		province = string(v.Issuer.Province)
 		if !c.IsBareFile() { // anybody may have written the metadata of a file that was handed in for sealing
-			holders, signedType = signedHolders(c.Face), c.Type
+			holders = signedHolders(c.Face)
+			signedType = c.Type
 		}
 	} else if v.Result == Invalid {
 		return // advice to read the credential would contradict the rejection
@@ -74,7 +75,8 @@ func signedHolders(face []credential.Claim) []query.Holder {
 	personName, _ := credential.ValueIn(face, fields.PersonName)
 	personNumber, _ := credential.ValueIn(face, fields.PersonNumber)
 	if name+number == "" || names.Compare(name, personName) == query.Same || names.CompareNumbers(number, personNumber) == query.Same {
-		name, number = cmp.Or(name, personName), cmp.Or(number, personNumber)
+		name = cmp.Or(name, personName)
+		number = cmp.Or(number, personNumber)
 	}
 	return names.Holders(query.Holder{Name: name, Number: number, NumberType: numberType})
 }

@@ -38,11 +38,14 @@ func fileWithFace(face ...string) func(*world) {
 var demandRows = func() []row {
 	type request = verdict.Request
 	const (
-		good, open  = verdict.Valid, verdict.Indeterminate
-		own, other  = "990000199001010017", "990000199001010025"
+		good        = verdict.Valid
+		open        = verdict.Indeterminate
+		own         = "990000199001010017"
+		other       = "990000199001010025"
 		anotherType = "11990000000000001G002"
 	)
-	unmet, unsure := verdict.DemandNotMet, verdict.DemandNotCompared
+	unmet := verdict.DemandNotMet
+	unsure := verdict.DemandNotCompared
 	person := codeWithFace("姓名", "张三", "公民身份号码", own)
 	company := codeWithFace("持证主体", "示例公司", "姓名", "张三", "身份证号", own)
 	file := fileWithFace("持证主体", "张三,李四", "持证主体代码", own+","+other)

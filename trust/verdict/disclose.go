@@ -41,7 +41,8 @@ func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Inp
 	}
 	d := v.Credential
 	id := licenceIdentifier(c)
-	d.Intact, d.Identified = true, id != ""
+	d.Intact = true
+	d.Identified = id != ""
 	if v.Result != Invalid && v.Outcome(StepGrant) == Passed && !view.Closed(v.Issuer.Province, c.Type) { // offline, the status of a genuine licence is often unknown
 		d.Counter = claimsNamed(c.Face, view.Provinces[v.Issuer.Province].List.WithoutAnchors().CounterFieldsOf(c.Type))
 	}
@@ -103,7 +104,10 @@ func (v *Verdict) Disclosed() bool { return v.Credential != nil && v.Credential.
 // Withhold takes a disclosure back, for a verifier that cannot keep its record.
 func (v *Verdict) Withhold() {
 	if d := v.Credential; d != nil {
-		d.Disclosed, d.Identifier, d.Face, v.document = false, "", nil, nil
+		d.Disclosed = false
+		d.Identifier = ""
+		d.Face = nil
+		v.document = nil
 		if d.Copy != nil {
 			d.Copy.Cause = ""
 		}

@@ -82,9 +82,11 @@ func TestWhatAThiefMayHaveSignedIsNotShown(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.c.Face = append(w.c.Face, credential.Claim{Name: "准驾车型", Value: "A2"})
-		w.lists[shanghai].Counter, w.q.Disclose = []list.CounterFields{{Type: residence, Fields: []string{"准驾车型"}}}, true
+		w.lists[shanghai].Counter = []list.CounterFields{{Type: residence, Fields: []string{"准驾车型"}}}
+		w.q.Disclose = true
 		change(w)
-		v, want := w.judge(), code == verdict.KeyCompromisedLater
+		v := w.judge()
+		want := code == verdict.KeyCompromisedLater
 		got := []bool{v.Credential.Intact, v.Disclosed(), v.Credential.Face != nil, v.Credential.Counter != nil}
 		if !v.Has(code) || slices.Contains(got, !want) {
 			t.Errorf("%s (%v): intact, mark, face and counter = %v, want all %v", code, v.Result, got, want)
@@ -100,7 +102,8 @@ func TestAPageThatIsNotDrawnIsSaid(t *testing.T) {
 	}{{1, false, "not-drawn"}, {2, false, "no-such-page"}, {0, false, "no-such-page"}, {1, true, "too-costly"}} {
 		w := newWorld(t)
 		w.sealed(plain) // its page has no size
-		w.q.Disclose, w.q.Budget = true, budget.New(verdict.MaxWork, nil)
+		w.q.Disclose = true
+		w.q.Budget = budget.New(verdict.MaxWork, nil)
 		v := w.judge()
 		if r.spent {
 			_ = w.q.Budget.Take(1, w.q.Budget.Left())
@@ -120,7 +123,9 @@ func TestFollowingPagesAreDrawnWhileTheyFit(t *testing.T) {
 	// show leaves so much work for drawing, unless that is 0, and returns how much was used.
 	show := func(number, maxBytes int, work budget.Work) ([]disclosure.ShownPage, budget.Work) {
 		b := budget.New(verdict.MaxWork, nil)
-		w.c, w.q.Disclose, w.q.Budget = must(formats.Read(string(file), nil)), true, b
+		w.c = must(formats.Read(string(file), nil))
+		w.q.Disclose = true
+		w.q.Budget = b
 		v := w.judge()
 		if work > 0 {
 			_ = b.Take(1, b.Left()-work)
@@ -166,7 +171,8 @@ func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.pdfWorld()
-		w.c, w.q.Disclose = must(formats.Read(string(r.file), nil)), true
+		w.c = must(formats.Read(string(r.file), nil))
+		w.q.Disclose = true
 		s := append(disclosure.Show(w.judge(), 1, 0).Pages, disclosure.ShownPage{})[0]
 		if !bytes.Equal(s.PDF, r.want) || s.PDFBytes != len(r.want) || len(s.Omitted) != r.omitted {
 			t.Errorf("%s: %d bytes and the omissions %v, want %d bytes and %d", r.name, len(s.PDF), s.Omitted, len(r.want), r.omitted)
@@ -194,11 +200,13 @@ func TestCounterFields(t *testing.T) {
 		}, "[]"},
 		{"sensitive, opened by another province", func(w *world) {
 			sensitive(w)
-			w.lists[shanghai].Counter, w.lists[zhejiang].OpenedTypes = chosen, []string{residence}
+			w.lists[shanghai].Counter = chosen
+			w.lists[zhejiang].OpenedTypes = []string{residence}
 		}, "[]"},
 		{"sensitive, opened by its home", func(w *world) {
 			sensitive(w)
-			w.lists[shanghai].Counter, w.lists[shanghai].OpenedTypes = chosen, []string{residence}
+			w.lists[shanghai].Counter = chosen
+			w.lists[shanghai].OpenedTypes = []string{residence}
 		}, "[{ZJCX A2} {准驾车型 " + class + "}]"},
 		{"in the catalogue, and not chosen", func(w *world) { catalogued(w, residenceEntry) }, "[]"},
 		{"undecided", func(w *world) {

@@ -26,7 +26,8 @@ func TestDisputeChangesOnlyItsField(t *testing.T) {
 		w.say(shanghai, statuslog.DisputeAuthority, 1, e)
 		want.DisputedSince = e.Effective
 		check("disputed")
-		e.Status, want.DisputedSince = statuslog.StatusSettled, 0
+		e.Status = statuslog.StatusSettled
+		want.DisputedSince = 0
 		w.say(shanghai, statuslog.DisputeAuthority, 2, e)
 		check("settled")
 	}

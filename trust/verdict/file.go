@@ -34,10 +34,14 @@ func (v *Verdict) dropGenuine() {
 	}
 	v.Reasons = slices.DeleteFunc(v.Reasons, func(r Reason) bool { return r.Code == code })
 	if c := &v.Checks[StepStatus-1]; c.Code == code {
-		c.Outcome, c.Code, c.Detail = Skipped, "", ""
+		c.Outcome = Skipped
+		c.Code = ""
+		c.Detail = ""
 		i := slices.IndexFunc(v.Reasons, func(r Reason) bool { return r.Step == c.Step && r.Outcome == Unknown })
 		if i >= 0 {
-			c.Outcome, c.Code, c.Detail = Unknown, v.Reasons[i].Code, v.Reasons[i].Detail
+			c.Outcome = Unknown
+			c.Code = v.Reasons[i].Code
+			c.Detail = v.Reasons[i].Detail
 		}
 	}
 }

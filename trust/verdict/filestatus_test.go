@@ -9,17 +9,26 @@ import (
 )
 
 // The two ranges of a file that was signed twice.
-var firstRange, lastRange = trust.Digest{1}, trust.Digest{2}
+var (
+	firstRange = trust.Digest{1}
+	lastRange  = trust.Digest{2}
+)
 
 // The subject keys of Shanghai, old and current, and of Zhejiang.
-var oldFileKey, fileKey, harbourFileKey = subjectKey(1), subjectKey(2), subjectKey(3)
+var (
+	oldFileKey     = subjectKey(1)
+	fileKey        = subjectKey(2)
+	harbourFileKey = subjectKey(3)
+)
 
 // asFile gives the default credential ranges in place of its handle, and then applies the changes in order.
 func asFile(changes ...func(*world)) func(*world) {
 	return func(w *world) {
-		w.c.Handle, w.c.Expires = nil, 0
+		w.c.Handle = nil
+		w.c.Expires = 0
 		w.c.File = &credential.File{Ranges: []credential.Range{{Digest: firstRange, End: 1}, {Digest: lastRange, End: 2}}, Own: lastRange, Size: 2, Sealed: 2}
-		w.lists[shanghai].SubjectKeyDigest, w.lists[shanghai].EarlierSubjectKeys = fileKey.Digest(), []trust.Digest{oldFileKey.Digest()}
+		w.lists[shanghai].SubjectKeyDigest = fileKey.Digest()
+		w.lists[shanghai].EarlierSubjectKeys = []trust.Digest{oldFileKey.Digest()}
 		w.lists[zhejiang].SubjectKeyDigest = harbourFileKey.Digest()
 		w.q.SubjectKeys = heldKeys{oldFileKey, fileKey, harbourFileKey}
 		for _, change := range changes {
@@ -31,9 +40,12 @@ func asFile(changes ...func(*world)) func(*world) {
 // fileEvent logs an event that is later than all before it.
 func fileEvent(by string, signedRange trust.Digest, e statuslog.Event) func(*world) {
 	return func(w *world) {
-		p, key, position := shanghai, fileKey, 0
+		p := shanghai
+		key := fileKey
+		position := 0
 		if by == harbour {
-			p, key = zhejiang, harbourFileKey
+			p = zhejiang
+			key = harbourFileKey
 		}
 		for _, entries := range w.log.entries {
 			position += len(entries)
@@ -60,9 +72,12 @@ func states(by string, signedRange trust.Digest, s statuslog.Status) func(*world
 }
 
 var fileStatusRows = func() []row {
-	affirmed, revoked := affirms(police, lastRange), states(police, lastRange, statuslog.StatusRevoked)
-	suspended, lifted := states(police, lastRange, statuslog.StatusSuspended), states(police, lastRange, statuslog.StatusValid)
-	byNeighbour, byHarbour := states(cityHall, lastRange, statuslog.StatusRevoked), states(harbour, lastRange, statuslog.StatusRevoked)
+	affirmed := affirms(police, lastRange)
+	revoked := states(police, lastRange, statuslog.StatusRevoked)
+	suspended := states(police, lastRange, statuslog.StatusSuspended)
+	lifted := states(police, lastRange, statuslog.StatusValid)
+	byNeighbour := states(cityHall, lastRange, statuslog.StatusRevoked)
+	byHarbour := states(harbour, lastRange, statuslog.StatusRevoked)
 	notStated := codes{verdict.FileStatusNotStated}
 	linked := fileEvent(police, lastRange, statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid, Licence: new(credentialSubject())})
 	ofLicence := func(by string, s statuslog.Status) func(*world) {
@@ -107,7 +122,10 @@ var fileStatusRows = func() []row {
 		{"a stranger has lifted its suspension", asFile(states(harbour, lastRange, statuslog.StatusSuspended), states(harbour, lastRange, statuslog.StatusValid), affirmed), verdict.Valid, nil},
 		{"a revoked range with a broken signature", asFile(revoked, func(w *world) { w.c.Signature[9]++ }), verdict.Invalid, codes{verdict.SignatureInvalid}},
 		{"one subject key is missing", asFile(affirmed, func(w *world) { w.q.SubjectKeys = heldKeys{fileKey} }), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
-		{"offline", asFile(affirmed, func(w *world) { w.q.SubjectKeys, w.q.Offline = nil, true }), verdict.Indeterminate, codes{verdict.NotKnownOffline}},
+		{"offline", asFile(affirmed, func(w *world) {
+			w.q.SubjectKeys = nil
+			w.q.Offline = true
+		}), verdict.Indeterminate, codes{verdict.NotKnownOffline}},
 		{"a range cannot be read", asFile(affirmed, func(w *world) { w.breakLog(shanghai, statuslog.KindFile, fileKey.File(firstRange)) }), verdict.Indeterminate, codes{verdict.StatusUnavailable}},
 		{"the authority is overdue", asFile(affirmed, func(w *world) { w.heartbeatAgo(61) }), verdict.Indeterminate, codes{verdict.HeartbeatOverdue}},
 	}

@@ -15,7 +15,8 @@ func (w *world) setInterval(times ...head.HeartbeatTimes) {
 	w.anchor(shanghai, "ca").StatusCoverage.Interval = 60
 	w.adjust = func(v *registry.View) {
 		p := v.Provinces[shanghai]
-		p.Head.TrustList.Digest, p.Head.HeartbeatTimes = p.List.Digest, times
+		p.Head.TrustList.Digest = p.List.Digest
+		p.Head.HeartbeatTimes = times
 	}
 }
 

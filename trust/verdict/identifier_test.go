@@ -76,10 +76,11 @@ func numbered(revokedType string) func(*world) {
 }
 
 var (
-	one, two = subjectKey(1), subjectKey(2)
-	both     = []*statuslog.SubjectKey{two, one}
-	onlyOne  = []*statuslog.SubjectKey{one}
-	onlyTwo  = []*statuslog.SubjectKey{two}
+	one     = subjectKey(1)
+	two     = subjectKey(2)
+	both    = []*statuslog.SubjectKey{two, one}
+	onlyOne = []*statuslog.SubjectKey{one}
+	onlyTwo = []*statuslog.SubjectKey{two}
 )
 
 var identifierRows = []row{
@@ -139,7 +140,8 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 		"a random handle, no key":     {[16]byte{1}, nil, one, verdict.Indeterminate, verdict.SubjectKeyMissing},
 	} {
 		w := newWorld(t)
-		w.lists[shanghai].SubjectKeyDigest, w.lists[shanghai].EarlierSubjectKeys = two.Digest(), []trust.Digest{one.Digest()}
+		w.lists[shanghai].SubjectKeyDigest = two.Digest()
+		w.lists[shanghai].EarlierSubjectKeys = []trust.Digest{one.Digest()}
 		w.q.SubjectKeys = test.held
 		w.c = must(qrcode.Decode(must(qrcode.Encode(qrcode.Claims{
 			Province:  shanghai,

@@ -84,7 +84,8 @@ func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 // judgePeriod judges the dates that the licence states. Both ends are inclusive, and the start may be ahead by the allowed clock skew.
 // A licence without an end is permanent (长期).
 func (j *judgement) judgePeriod(v *Verdict, l *licence) {
-	from, until := l.from, l.until
+	from := l.from
+	until := l.until
 	for _, claim := range l.face {
 		switch fields.Of(claim.Name) {
 		case fields.From:
@@ -188,7 +189,8 @@ func (j *judgement) stateOf(log *registry.Log, l *licence, n name) (statuslog.St
 
 // fromSoleIssuer reports whether all entries are from the only authority that may issue the type. Any authority can log any subject.
 func fromSoleIssuer(p *registry.Province, credentialType string, entries []statuslog.Entry) bool {
-	author, granted := entries[0].Authority, false
+	author := entries[0].Authority
+	granted := false
 	for a := range p.List.Select(list.ByType(credentialType)).Anchors() {
 		if a.IssuesType(credentialType) {
 			if granted = a.Authority == author; !granted {

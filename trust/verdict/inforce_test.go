@@ -28,14 +28,17 @@ func ofdShowing(metadata ...string) func(*world) {
 func codeShowing(face ...string) func(*world) {
 	return func(w *world) {
 		c := claims()
-		c.Expires, c.Face = 0, nil
+		c.Expires = 0
+		c.Face = nil
 		for pair := range slices.Chunk(face, 2) {
 			c.Face = append(c.Face, credential.Claim{Name: pair[0], Value: pair[1]})
 			if pair[1] == licenceID {
 				c.Handle = one.Handle(licenceID)
 			}
 		}
-		w.lists[shanghai].SubjectKeyDigest, w.q.SubjectKeys, w.c = one.Digest(), heldKeys{one}, w.issue(c, keys().policeKey)
+		w.lists[shanghai].SubjectKeyDigest = one.Digest()
+		w.q.SubjectKeys = heldKeys{one}
+		w.c = w.issue(c, keys().policeKey)
 	}
 }
 
@@ -54,15 +57,20 @@ func statedUnder(name string, s statuslog.Status, until trust.Time) func(*world)
 
 var nameRows = func() []row {
 	local := identifier.LocalName(residence, police, "L0001")
-	file, code := ofdShowing("ZZBS", licenceID, "证照编号", "l0001"), codeShowing("ZZBS", licenceID, "ZZBH", "L0001")
-	revoked, suspended := statedUnder(local, statuslog.StatusRevoked, 0), statedUnder(local, statuslog.StatusSuspended, 0)
+	file := ofdShowing("ZZBS", licenceID, "证照编号", "l0001")
+	code := codeShowing("ZZBS", licenceID, "ZZBH", "L0001")
+	revoked := statedUnder(local, statuslog.StatusRevoked, 0)
+	suspended := statedUnder(local, statuslog.StatusSuspended, 0)
 	copied := func(s statuslog.Status) func(*world) {
 		return fileEvent(police, trust.Digest{}, statuslog.Event{Subject: one.Subject(local), Status: s, SourceCode: "sync:" + statement.SourceCode(1)})
 	}
 	pinned := func(w *world) {
 		w.say(shanghai, police, 0, *statement.Pin(one.Subject(licenceID), statuslog.State{}, nil))
 	}
-	offline := func(w *world) { w.q.SubjectKeys, w.q.Offline = nil, true }
+	offline := func(w *world) {
+		w.q.SubjectKeys = nil
+		w.q.Offline = true
+	}
 	return []row{
 		{"a file with both names", file, verdict.Valid, nil},
 		{"a file that is revoked under its number", inOrder(file, revoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
@@ -89,7 +97,8 @@ var nameRows = func() []row {
 
 // It is 08:00 on 1 June in China.
 var endRows = func() []row {
-	file, expired := ofdShowing("ZZBS", licenceID), codes{verdict.Expired}
+	file := ofdShowing("ZZBS", licenceID)
+	expired := codes{verdict.Expired}
 	ended := statedUnder(licenceID, statuslog.StatusValid, now-day)
 	return []row{
 		{"the log has an end", inOrder(file, statedUnder(licenceID, statuslog.StatusValid, now)), verdict.Valid, nil},

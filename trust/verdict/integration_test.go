@@ -29,7 +29,8 @@ func TestNeverValidPDF(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			good, revoked := newWorld(t), newWorld(t)
+			good := newWorld(t)
+			revoked := newWorld(t)
 			good.pdfWorld()
 			revoked.pdfWorld()
 			f := pdftest.Document()
@@ -40,8 +41,10 @@ func TestNeverValidPDF(t *testing.T) {
 				}
 				states(police, rangeOf(f.Data), statuslog.StatusRevoked)(revoked)
 			}
-			inForce, ended := good.shown(), revoked.shown()
-			a, b := inForce.verdictOn(f.Data), ended.verdictOn(f.Data)
+			inForce := good.shown()
+			ended := revoked.shown()
+			a := inForce.verdictOn(f.Data)
+			b := ended.verdictOn(f.Data)
 			if a.Result != verdict.Valid || !b.Has(verdict.CredentialRevoked) {
 				t.Fatalf("the file itself is %v if affirmed, and %v if revoked", findingsOf(a), findingsOf(b))
 			}
@@ -49,7 +52,8 @@ func TestNeverValidPDF(t *testing.T) {
 			file := bytes.Clone(f.Data)
 			for at := 0; at < len(file); at++ {
 				file[at] ^= 1 << (at % 8)
-				signed, v := at < from || at >= to, ended.verdictOn(file)
+				signed := at < from || at >= to
+				v := ended.verdictOn(file)
 				if (signed && passesOrIsGenuine(inForce.verdictOn(file))) || passesOrIsGenuine(v) {
 					t.Errorf("byte %d of %d is changed, and the file passes", at, len(file))
 				}
@@ -72,7 +76,8 @@ func TestNeverValidOFD(t *testing.T) {
 		w := newWorld(t)
 		var files ofdtest.Files
 		w.sealed(func(x *sealing) {
-			x.form, x.seal.Version = form, version
+			x.form = form
+			x.seal.Version = version
 			x.after = func(f ofdtest.Files) ofdtest.Files {
 				files = f
 				return f

@@ -58,7 +58,8 @@ func (j *judgement) judgeProvinceStanding(v *Verdict, p *national.Province, at t
 	default:
 		now, since, _ := p.StatusAt(j.in.Now)
 		if p.Status != national.Admitted { // nodes disconnect the province at once, even if this clock is behind
-			now, since = p.Status, p.Since
+			now = p.Status
+			since = p.Since
 		}
 		switch now {
 		case national.Withdrawn:

@@ -18,7 +18,8 @@ import (
 func stale(w *world) { w.age(301) }
 
 func unhinted(w *world) {
-	w.c.KID, w.c.Anchor = nil, ""
+	w.c.KID = nil
+	w.c.Anchor = ""
 }
 
 var signatureRows = []row{
@@ -52,7 +53,10 @@ var signatureRows = []row{
 	},
 		verdict.Invalid, codes{verdict.AlgorithmMismatch, verdict.StaleHead}},
 	{"a hint but no anchor", func(w *world) { w.c.Anchor = "" }, verdict.Valid, nil},
-	{"no anchor, another kid", func(w *world) { w.c.Anchor, w.c.KID = "", []byte("12345678") }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{"no anchor, another kid", func(w *world) {
+		w.c.Anchor = ""
+		w.c.KID = []byte("12345678")
+	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"kid of another key", func(w *world) { w.c.KID = []byte("12345678") }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
 	{"kid right but for its last byte beyond the index", func(w *world) {
 		id := must(certs.Parse(keys().police)).KeyID()
@@ -104,7 +108,8 @@ var signatureRows = []row{
 	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"another province's anchor named", func(w *world) {
 		c := claims()
-		c.Province, c.Anchor = zhejiang, "harbour"
+		c.Province = zhejiang
+		c.Anchor = "harbour"
 		w.c = w.issue(c, keys().policeKey)
 	}, verdict.Invalid, codes{verdict.IssuerImpersonated}},
 
@@ -153,15 +158,20 @@ var signatureRows = []row{
 		crowd(w, 127)
 	}, verdict.Indeterminate, codes{verdict.TooManyCandidates}},
 
-	{"no province, unlisted", func(w *world) { w.c.Province, w.c.Anchor = "", "nobody" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{"no province, unlisted", func(w *world) {
+		w.c.Province = ""
+		w.c.Anchor = "nobody"
+	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"no province, unlisted, one province's list stale", func(w *world) {
 		w.heads[hainan].Issued = now - 301
-		w.c.Province, w.c.Anchor = "", "nobody"
+		w.c.Province = ""
+		w.c.Anchor = "nobody"
 	},
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 	{"no province, unlisted, one province's list never had", func(w *world) {
 		delete(w.lists, hainan)
-		w.c.Province, w.c.Anchor = "", "nobody"
+		w.c.Province = ""
+		w.c.Anchor = "nobody"
 	},
 		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
 }
@@ -202,7 +212,8 @@ func double(w *world, id, authority string) *list.Anchor {
 var severalIssuersRows = []row{
 	{"no province, two agree", func(w *world) {
 		twin(w)
-		w.c.Province, w.c.Authority = "", ""
+		w.c.Province = ""
+		w.c.Authority = ""
 	}, verdict.Valid, codes{verdict.SeveralIssuers}},
 	{"no province, the same authority in both: that of its own province decides", func(w *world) {
 		twin(w).Authority = police
@@ -222,31 +233,42 @@ var severalIssuersRows = []row{
 		verdict.Invalid, codes{verdict.AnchorWithdrawn}},
 	{"one list, two authorities agree", func(w *world) {
 		double(w, "twice", cityHall)
-		w.c.Anchor, w.c.Authority = "", ""
+		w.c.Anchor = ""
+		w.c.Authority = ""
 	}, verdict.Valid, codes{verdict.SeveralIssuers}},
 	{"no province, another one lists the certificate as withdrawn", func(w *world) {
 		withdraw(twin(w), issued)
-		w.c.Province, w.c.Authority = "", ""
+		w.c.Province = ""
+		w.c.Authority = ""
 	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	{"no province, another one lists the certificate as suspended", func(w *world) {
 		suspend(twin(w), issued)
-		w.c.Province, w.c.Authority = "", ""
+		w.c.Province = ""
+		w.c.Authority = ""
 	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	{"no province and two homes, offline", func(w *world) {
 		w.police().Authority = ministry
-		w.province(shanghai).Authorities, w.province(zhejiang).Authorities = []string{ministry}, []string{ministry}
-		w.c.Province, w.c.Authority, w.q.Offline = "", ministry, true
+		w.province(shanghai).Authorities = []string{ministry}
+		w.province(zhejiang).Authorities = []string{ministry}
+		w.c.Province = ""
+		w.c.Authority = ministry
+		w.q.Offline = true
 	}, verdict.Indeterminate, codes{verdict.NotKnownOffline}},
-	{"no province and one home, offline", func(w *world) { w.c.Province, w.q.Offline = "", true }, verdict.Valid, nil},
+	{"no province and one home, offline", func(w *world) {
+		w.c.Province = ""
+		w.q.Offline = true
+	}, verdict.Valid, nil},
 	{"no province, another one ended before", func(w *world) {
 		twin(w)
 		preferGoodStanding(w.province(zhejiang), national.Withdrawn, issued)
-		w.c.Province, w.c.Authority = "", ""
+		w.c.Province = ""
+		w.c.Authority = ""
 	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	{"no province, both withdrew it", func(w *world) {
 		withdraw(twin(w), issued)
 		withdraw(w.police(), issued)
-		w.c.Province, w.c.Authority = "", ""
+		w.c.Province = ""
+		w.c.Authority = ""
 	}, verdict.Invalid, codes{verdict.AnchorWithdrawn, verdict.SeveralIssuers}},
 	{"no province, a ministry: the province to which the national list grants it decides", func(w *world) {
 		w.police().Authority = ministry
@@ -254,12 +276,14 @@ var severalIssuersRows = []row{
 		twin(w).Authority = ministry
 		w.province(zhejiang).Authorities = []string{police}
 		withdraw(w.police(), issued)
-		w.c.Province, w.c.Authority = "", ministry
+		w.c.Province = ""
+		w.c.Authority = ministry
 	}, verdict.Invalid, codes{verdict.AnchorWithdrawn}},
 	{"no province, a region for the authority: another province lists it so", func(w *world) {
 		twin(w).Authority = "310100"
 		withdraw(w.police(), issued)
-		w.c.Province, w.c.Authority = "", "310100"
+		w.c.Province = ""
+		w.c.Authority = "310100"
 	}, verdict.Invalid, codes{verdict.AnchorWithdrawn, verdict.AuthorityNonStandard}},
 	{"no province, another one grants the type", func(w *world) {
 		twin(w).Authority = police
@@ -281,7 +305,8 @@ var severalIssuersRows = []row{
 			double(w, fmt.Sprintf("z%03d", i), police)
 		}
 		twin(w).Authority = police
-		w.c.Province, w.c.Anchor = "", ""
+		w.c.Province = ""
+		w.c.Anchor = ""
 	}, verdict.Indeterminate, codes{verdict.TooManyCandidates}},
 	{"the signed province decides", func(w *world) { withdraw(twin(w), issued) }, verdict.Valid, nil},
 	{"the signed authority decides", func(w *world) {
@@ -290,7 +315,8 @@ var severalIssuersRows = []row{
 	}, verdict.Valid, nil},
 	{"no province, both say no", func(w *world) {
 		twin(w)
-		w.c.Province, w.c.Authority = "", ""
+		w.c.Province = ""
+		w.c.Authority = ""
 		w.q.Now = w.c.Expires + 1
 		w.newest = 0
 		everFresh(w)
@@ -364,12 +390,14 @@ var chainRows = []row{
 	{"no province named, hundreds of other CAs in another", func(w *world) {
 		cas(w, keys().subCA.Raw)
 		w.carry(keys().leaf)
-		w.c.Province, w.c.Anchor = "", ""
+		w.c.Province = ""
+		w.c.Anchor = ""
 	}, verdict.Valid, nil},
 	{"no province named, the same CA hundreds of times in another", func(w *world) {
 		cas(w, keys().ca.Raw)
 		w.carry(keys().leaf)
-		w.c.Province, w.c.Anchor = "", ""
+		w.c.Province = ""
+		w.c.Anchor = ""
 	}, verdict.Valid, nil},
 	{"the same CA hundreds of times in the province itself", func(w *world) {
 		cas(w, keys().ca.Raw)
@@ -459,18 +487,30 @@ var chainRows = []row{
 		everFresh(w)
 	}, verdict.Valid, nil},
 
-	{"no time of issue: the begin of validity decides", func(w *world) { w.c.Issued, w.c.NotBefore = 0, begin-1 },
+	{"no time of issue: the begin of validity decides", func(w *world) {
+		w.c.Issued = 0
+		w.c.NotBefore = begin - 1
+	},
 		verdict.Invalid, codes{verdict.CertificateNotInForce, verdict.AnchorNotYetGranted}},
-	{"no time of issue, begin of validity inside", func(w *world) { w.c.Issued, w.c.NotBefore = 0, issued }, verdict.Valid, nil},
+	{"no time of issue, begin of validity inside", func(w *world) {
+		w.c.Issued = 0
+		w.c.NotBefore = issued
+	}, verdict.Valid, nil},
 	{"no time at all: the requested time decides", func(w *world) { w.c.Issued = 0 }, verdict.Valid, codes{verdict.IssueTimeAbsent}},
-	{"no time at all, asked about a day before the grant", func(w *world) { w.c.Issued, w.q.ValidAt = 0, grant-1 },
+	{"no time at all, asked about a day before the grant", func(w *world) {
+		w.c.Issued = 0
+		w.q.ValidAt = grant - 1
+	},
 		verdict.Indeterminate, codes{verdict.AnchorNotYetGranted, verdict.StatusNotCovered, verdict.IssueTimeAbsent}},
 	{"certificate for encryption only", func(w *world) { w.police().Certificate = forEncryption(keys().root, keys().rootKey) },
 		verdict.Indeterminate, codes{verdict.CertificateMayNotSign}},
 	{"single signer for encryption only", func(w *world) { w.singleUnder(forEncryption(keys().foreignCA, keys().foreignCAKey)) },
 		verdict.Valid, codes{verdict.CertificateUsageUnusual}},
 	{"single signer with a critical extension that nobody knows", func(w *world) {
-		const keyUsage, unknown = "\x06\x03\x55\x1d\x0f\x01\x01\xff", "\x06\x03\x55\x1d\x63\x01\x01\xff"
+		const (
+			keyUsage = "\x06\x03\x55\x1d\x0f\x01\x01\xff"
+			unknown  = "\x06\x03\x55\x1d\x63\x01\x01\xff"
+		)
 		w.singleUnder(bytes.Replace(keys().police, []byte(keyUsage), []byte(unknown), 1))
 	}, verdict.Indeterminate, codes{verdict.AnchorRefused}},
 }
@@ -482,14 +522,19 @@ func forEncryption(by *certs.Certificate, byKey *sm2sig.PrivateKey) []byte {
 
 // singleUnder makes the police a single signer with this certificate.
 func (w *world) singleUnder(certificate []byte) {
-	w.national.Roots, w.police().Certificate = append(w.national.Roots, certificate), certificate
+	w.national.Roots = append(w.national.Roots, certificate)
+	w.police().Certificate = certificate
 }
 
-func since(a *list.Anchor, t trust.Time) { a.Since, a.StatusCoverage.Since = t, t }
+func since(a *list.Anchor, t trust.Time) {
+	a.Since = t
+	a.StatusCoverage.Since = t
+}
 
 func withdraw(a *list.Anchor, t trust.Time) {
 	a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since})
-	a.Status, a.Since = list.Withdrawn, t
+	a.Status = list.Withdrawn
+	a.Since = t
 }
 
 func suspend(a *list.Anchor, t trust.Time) {
@@ -504,7 +549,8 @@ func reinstate(a *list.Anchor, t trust.Time) {
 
 func preferGoodStanding(p *national.Province, s national.Status, t trust.Time) {
 	p.History = append(p.History, national.Period{Status: p.Status, Since: p.Since})
-	p.Status, p.Since = s, t
+	p.Status = s
+	p.Since = t
 	if s == national.Withdrawn {
 		p.LastHead = &national.HeadRef{Epoch: 1, Sequence: 5, Digest: trust.Digest{1, 0}}
 	}
@@ -580,7 +626,8 @@ var standingRows = []row{
 // compromise marks the police key as compromised since t, with the log trusted up to and including position 4.
 func compromise(w *world, t trust.Time) {
 	four := uint64(4)
-	w.police().CompromisedSince, w.police().LastTrustedIndex = t, &four
+	w.police().CompromisedSince = t
+	w.police().LastTrustedIndex = &four
 }
 
 // issuance returns the event that registers the credential's content at time t.

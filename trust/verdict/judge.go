@@ -90,7 +90,8 @@ func judge(v *registry.View, s registry.StatusReader, c *credential.Credential, 
 	search := signerSearch{view: v, cred: c, budget: in.Budget, verified: in.Signature}
 	signers, why, detail := search.run()
 	if len(signers) > 0 && !slices.ContainsFunc(signers, func(s signer) bool { return !j.listedForOthers(s) }) {
-		why, detail = IssuerNotEnrolled, onlyForOthers
+		why = IssuerNotEnrolled
+		detail = onlyForOthers
 	}
 	var found *Verdict
 	switch {
@@ -123,7 +124,8 @@ func (j *judgement) readTimes() {
 	case !j.cred.NotBefore.IsZero():
 		j.issued = j.cred.NotBefore
 	default:
-		j.issued, j.issueAssumed = j.validAt, true
+		j.issued = j.validAt
+		j.issueAssumed = true
 	}
 	j.clockInDoubt = j.in.ClockInDoubt
 	if j.view != nil && j.view.National != nil {

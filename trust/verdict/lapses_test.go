@@ -12,7 +12,8 @@ import (
 // madeBy seals a document with a seal whose maker has an odd certificate. The list names that certificate, or only its CA.
 func madeBy(itself bool, change func(*certs.Template)) func(*world) {
 	return func(w *world) {
-		k, t := keys(), certs.Template{CommonName: "maker", OrganizationCode: police, NotBefore: begin, NotAfter: end}
+		k := keys()
+		t := certs.Template{CommonName: "maker", OrganizationCode: police, NotBefore: begin, NotAfter: end}
 		change(&t)
 		maker := holderOf(must(certs.Issue(rand.Reader, t, k.secondKey.Public(), k.ca, k.caKey)))
 		w.sealed(func(x *sealing) { x.seal.Maker = ofdtest.Holder{Certificate: maker, Key: k.secondKey} })

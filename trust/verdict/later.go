@@ -36,8 +36,11 @@ func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential
 		signed.File = f
 		return judge(view, s, &signed, in)
 	}
-	issuers, stated := listing(view, c, in), ifStated(c, first)
-	last, found, ignored := c, first, len(c.Later)
+	issuers := listing(view, c, in)
+	stated := ifStated(c, first)
+	last := c
+	found := first
+	ignored := len(c.Later)
 	var faults []string
 	c.Extend(func(next *credential.Credential) bool {
 		if next.Signer.KeyID() != c.Signer.KeyID() && !shareAuthority(issuers, listing(view, next, in)) {
@@ -51,7 +54,9 @@ func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential
 			return false
 		}
 		if !another {
-			last, found, ignored = next, v, ignored-1
+			last = next
+			found = v
+			ignored = ignored - 1
 		}
 		return !another
 	})

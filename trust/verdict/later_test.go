@@ -30,20 +30,23 @@ func policeHolder() ofdtest.Holder {
 
 // furtherKey lists a new key for an authority of Shanghai, as the anchor "the-further".
 func (w *world) furtherKey(authority string) ofdtest.Holder {
-	k, key := keys(), must(sm2sig.Generate(rand.Reader))
+	k := keys()
+	key := must(sm2sig.Generate(rand.Reader))
 	der := must(certs.Issue(rand.Reader, certs.Template{CommonName: "further", NotBefore: begin, NotAfter: end}, key.Public(), k.root, k.rootKey))
 	return w.listFurther(authority, ofdtest.Holder{Certificate: holderOf(der), Key: key})
 }
 
 func (w *world) listFurther(authority string, h ofdtest.Holder) ofdtest.Holder {
 	a := anchor("the-further", authority, h.Certificate.Raw)
-	a.Formats, a.StatusCoverage = []string{ofd.Format, pdf.Format}, list.Coverage{Kind: list.CoverageNone}
+	a.Formats = []string{ofd.Format, pdf.Format}
+	a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 	return h
 }
 
 func (w *world) present(file []byte) *verdict.Verdict {
-	w.q.Budget, w.q.Disclose = budget.New(verdict.MaxWork, nil), true
+	w.q.Budget = budget.New(verdict.MaxWork, nil)
+	w.q.Disclose = true
 	w.c = must(formats.Read(string(file), w.q.Budget))
 	return w.judge()
 }
@@ -54,11 +57,15 @@ func TestLaterSignatures(t *testing.T) {
 	byCRL := func(status statuslog.Status, at trust.Time) func(*world) {
 		return func(w *world) {
 			e := certificateEvent(further(w).Certificate)
-			e.Status, e.Effective = status, at
+			e.Status = status
+			e.Effective = at
 			w.say(shanghai, statuslog.CRLAuthority, 0, e)
 		}
 	}
-	stolenLater := func(w *world) { further(w).CompromisedSince, further(w).LastTrustedIndex = issued+day, new(uint64) }
+	stolenLater := func(w *world) {
+		further(w).CompromisedSince = issued + day
+		further(w).LastTrustedIndex = new(uint64)
+	}
 	for name, row := range map[string]struct {
 		authority string
 		change    func(*world)
@@ -82,7 +89,8 @@ func TestLaterSignatures(t *testing.T) {
 			w := newWorld(t)
 			var seal ofdtest.Seal
 			w.sealed(func(x *sealing) { seal = x.seal })
-			seal.Maker, seal.Picture = ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey}, must(specimen.Seal("示例局"))
+			seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey}
+			seal.Picture = must(specimen.Seal("示例局"))
 			signing := func(by ofdtest.Holder, at trust.Time) ofdtest.Signing {
 				s := ofdtest.Signing{Value: sealedValue(w, by.Certificate, by.Key, seal), Stamps: []string{specimen.Stamp}}
 				s.Value.Time = at
@@ -92,7 +100,8 @@ func TestLaterSignatures(t *testing.T) {
 			once := ofdtest.Files(specimen.Document("ZZBS", id)).Sign(t, signing(policeHolder(), issued))
 			twice := once.Sign(t, signing(w.furtherKey(row.authority), row.at))
 			row.change(w)
-			asIssued, v := disclosure.Show(w.present(once.Zip(t)), 1, 0).Pages[0], w.present(twice.Zip(t))
+			asIssued := disclosure.Show(w.present(once.Zip(t)), 1, 0).Pages[0]
+			v := w.present(twice.Zip(t))
 			shown := disclosure.Show(v, 1, 0).Pages[0]
 			if v.Result != verdict.Valid || v.Has(verdict.LaterSignature) == row.counts {
 				t.Errorf("verdict = %s %v, want valid, with a note: %v", v.Result, v.Reasons, !row.counts)
@@ -105,14 +114,17 @@ func TestLaterSignatures(t *testing.T) {
 		t.Run(name+"/PDF", func(t *testing.T) {
 			w := newWorld(t)
 			w.pdfWorld()
-			once, later := pdftest.Seal(t, pdftest.Document(), byPolice()), messageBy(w.furtherKey(row.authority))
+			once := pdftest.Seal(t, pdftest.Document(), byPolice())
+			later := messageBy(w.furtherKey(row.authority))
 			later.Value.Time = row.at
 			twice := pdftest.Seal(t, once, later).Data
 			affirms(police, rangeOf(twice))(w)
 			row.change(w)
-			want, sealed := verdict.Indeterminate, once.Data
+			want := verdict.Indeterminate
+			sealed := once.Data
 			if row.counts {
-				want, sealed = verdict.Valid, twice
+				want = verdict.Valid
+				sealed = twice
 			}
 			v := w.present(twice)
 			shown := disclosure.Show(v, 1, 0).Pages[0].PDF
@@ -157,7 +169,8 @@ func TestOrdersOfSignatures(t *testing.T) {
 	} {
 		w := newWorld(t)
 		w.pdfWorld()
-		w.national.Roots, w.province(shanghai).Algorithms = append(w.national.Roots, rsa.Certificate.Raw), []string{"SM2", "RS256"}
+		w.national.Roots = append(w.national.Roots, rsa.Certificate.Raw)
+		w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
 		by := map[rune]pdftest.Signing{'S': byPolice(), 'R': messageBy(w.listFurther(police, rsa)), 'x': byAnybody()}
 		f := pdftest.Document()
 		for _, key := range order {
@@ -206,7 +219,8 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 		want   verdict.Result
 	}{
 		"its seal follows a signature without one": {func(x *sealing, later ofdtest.Signing) {
-			x.form, x.again = ofdtest.Message, func(s *ofdtest.Signing) { *s = later }
+			x.form = ofdtest.Message
+			x.again = func(s *ofdtest.Signing) { *s = later }
 		}, verdict.Valid},
 		"its signature is broken": {func(x *sealing, later ofdtest.Signing) {
 			later.Value.Signer.Key = keys().leafKey
@@ -214,7 +228,8 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 		}, verdict.Valid},
 		"the same, and the issuer signed the list": {func(x *sealing, later ofdtest.Signing) {
 			later.Value.Signer.Key = keys().leafKey
-			x.signing.Cover, x.again = func(string) bool { return true }, func(s *ofdtest.Signing) { *s = later }
+			x.signing.Cover = func(string) bool { return true }
+			x.again = func(s *ofdtest.Signing) { *s = later }
 		}, verdict.Indeterminate},
 		"its tool changes the entry file": {func(x *sealing, later ofdtest.Signing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files {

@@ -92,7 +92,8 @@ func (l *licence) names(p *registry.Province, keys registry.SubjectKeys) licence
 		text = identifier.Canonical(text)
 		if text != identifier.Canonical(l.identifier) && !slices.Contains(seen, text) {
 			subjects, missing := p.Subjects(keys, text)
-			seen, n.missingKeys = append(seen, text), max(n.missingKeys, missing)
+			seen = append(seen, text)
+			n.missingKeys = max(n.missingKeys, missing)
 			n.others = append(n.others, name{kind: statuslog.KindCredential, subjects: subjects, local: !shared, shared: shared})
 		}
 	}

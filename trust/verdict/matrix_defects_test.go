@@ -34,10 +34,14 @@ func carrying(chain func(k *keyring) [][]byte) func(w *world, f *column, at trus
 		switch f.format {
 		case "HT1":
 			c := claims()
-			c.Anchor, c.Issued = "ca", at
+			c.Anchor = "ca"
+			c.Issued = at
 			w.c = w.issue(c, k.leafKey, brought...)
 		case "OFD":
-			w.sealed(func(x *sealing) { x.at, x.by = at, ofdtest.Holder{Certificate: holderOf(brought[0]), Key: k.leafKey} })
+			w.sealed(func(x *sealing) {
+				x.at = at
+				x.by = ofdtest.Holder{Certificate: holderOf(brought[0]), Key: k.leafKey}
+			})
 		}
 	}
 }
@@ -50,11 +54,13 @@ func ownIssuer() []byte {
 
 func deepChain() [][]byte {
 	k := keys()
-	above, key := k.ca, k.caKey
+	above := k.ca
+	key := k.caKey
 	for range 50 {
 		next := must(sm2sig.Generate(rand.Reader))
 		t := certs.Template{CommonName: "deep", CA: true, PathLen: -1, NotBefore: begin, NotAfter: end}
-		above, key = must(certs.Parse(must(certs.Issue(rand.Reader, t, next.Public(), above, key)))), next
+		above = must(certs.Parse(must(certs.Issue(rand.Reader, t, next.Public(), above, key))))
+		key = next
 	}
 	t := certs.Template{CommonName: "deep leaf", OrganizationCode: police, NotBefore: begin, NotAfter: end}
 	return [][]byte{must(certs.Issue(rand.Reader, t, k.leafKey.Public(), above, key)), above.Raw}
@@ -196,7 +202,8 @@ func defects() []defect {
 			name:  "issuer's key stolen, nothing shows that the credential is older",
 			timed: true,
 			before: anchorIs(func(a *list.Anchor, t at) {
-				a.CompromisedSince, a.LastTrustedIndex = t, new(uint64)
+				a.CompromisedSince = t
+				a.LastTrustedIndex = new(uint64)
 			}),
 		},
 		{
@@ -204,7 +211,8 @@ func defects() []defect {
 			timed: true,
 			after: func(w *world, f *column) {
 				four := uint64(4)
-				w.police().CompromisedSince, w.police().LastTrustedIndex = moment, &four
+				w.police().CompromisedSince = moment
+				w.police().LastTrustedIndex = &four
 				w.say(shanghai, police, 4, w.issuance(issued))
 			},
 		},
@@ -247,7 +255,10 @@ func defects() []defect {
 		},
 
 		{name: "#Rules of the format"},
-		{name: "presentation code without expiry", not: onlyHT1, after: func(w *world, _ *column) { w.c.Presentation, w.c.Expires = true, 0 }},
+		{name: "presentation code without expiry", not: onlyHT1, after: func(w *world, _ *column) {
+			w.c.Presentation = true
+			w.c.Expires = 0
+		}},
 		seal("seal expires", true, func(x *sealing) { x.seal.Until = moment }),
 		seal("seal begins", true, func(x *sealing) { x.seal.From = moment }),
 		seal("maker of the seal revoked before it made it", false, func(*sealing) {}).with(func(w *world, _ *column) { w.aboutMaker(statuslog.StatusRevoked, grant) }),

@@ -73,7 +73,8 @@ func TestMatrix(t *testing.T) {
 		if d.timed {
 			times = timings
 		}
-		names, cells := []string{}, ""
+		names := []string{}
+		cells := ""
 		flush := func() {
 			when := strings.Join(names, "; ")
 			if len(names) == len(timings) {
@@ -90,7 +91,8 @@ func TestMatrix(t *testing.T) {
 				flush()
 				names = names[:0]
 			}
-			names, cells = append(names, at.name), own
+			names = append(names, at.name)
+			cells = own
 		}
 		flush()
 	}

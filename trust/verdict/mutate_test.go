@@ -89,7 +89,8 @@ func TestCaches(t *testing.T) {
 		{"the trust list drops the maker", func(w *world) {
 			drop(w, "second")
 			maker := anchor("z-maker", cityHall, keys().police)
-			maker.Roles, maker.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
+			maker.Roles = []list.Role{list.RoleSealMaker}
+			maker.CredentialTypes = []string{}
 			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, maker)
 		}, false, verdict.SealUndecided},
 		{"the national list has another root", func(w *world) { w.national.Roots = [][]byte{keys().foreignCA.Raw} }, false, verdict.AnchorRefused},
@@ -109,11 +110,13 @@ func TestCaches(t *testing.T) {
 				all := make(map[trust.Province]*registry.Province)
 				for code, p := range view.Provinces { // a node derives the next View by copying
 					own := *p
-					own.Entry, own.List = next.Provinces[code].Entry, next.Provinces[code].List
+					own.Entry = next.Provinces[code].Entry
+					own.List = next.Provinces[code].List
 					all[code] = &own
 				}
 				copied := *view
-				copied.National, copied.Provinces = next.National, all
+				copied.National = next.National
+				copied.Provinces = all
 				view = registry.New(copied)
 			}
 			if v := verdict.Judge(view, &w.log, w.c, w.q); v.Result == verdict.Valid || !v.Has(row.want) {

@@ -43,20 +43,31 @@ func (j *judgement) judgeOriginal(v *Verdict, sealer *signer) {
 	if o == nil {
 		return
 	}
-	cred, own, keyID := *j.cred, *j, o.Signer.KeyID()
-	cred.Province, cred.Issued, cred.Seals = sealer.anchor.Province, o.Issued, o.Seals
-	cred.Signer, cred.Chain, cred.KID = o.Signer, [][]byte{o.Signer.Raw}, keyID[:]
-	own.cred, own.proved, own.ofOriginal = &cred, false, true
+	cred := *j.cred
+	own := *j
+	keyID := o.Signer.KeyID()
+	cred.Province = sealer.anchor.Province
+	cred.Issued = o.Issued
+	cred.Seals = o.Seals
+	cred.Signer = o.Signer
+	cred.Chain = [][]byte{o.Signer.Raw}
+	cred.KID = keyID[:]
+	own.cred = &cred
+	own.proved = false
+	own.ofOriginal = true
 
 	search := signerSearch{view: j.view, cred: &cred, budget: j.in.Budget, attested: true}
 	signers, why, detail := search.run()
 	if len(signers) > 0 {
-		signers, why, detail = slices.DeleteFunc(signers, own.listedForOthers), IssuerNotEnrolled, onlyForOthers
+		signers = slices.DeleteFunc(signers, own.listedForOthers)
+		why = IssuerNotEnrolled
+		detail = onlyForOthers
 	}
 	copyMaker := sealer.anchor.HasRole(list.RoleCopyMaker)
 	if copyMaker && len(signers) > 0 {
 		signers = slices.DeleteFunc(signers, func(s signer) bool { return !s.sameAuthority(*sealer) })
-		why, detail = AuthorityMismatch, "its issuer is not the copy maker's authority"
+		why = AuthorityMismatch
+		detail = "its issuer is not the copy maker's authority"
 	}
 	if len(signers) == 0 {
 		v.once(why, "the original's signature: "+detail)

@@ -21,15 +21,20 @@ import (
 // The anchor needs its grant at the time of issue, because a seal is often older than the list. The issuer's signature covers the party's,
 // so it proves that this existed at the time of issue.
 func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best credential.KeyStatus, detail string) {
-	c, role, use := k.Certificate, list.RoleIssuer, j.issuersSigning(issuer)
-	use.at, use.undated, use.existed = k.At, false, min(j.issued, cmp.Or(k.Stamped, j.issued))
+	c := k.Certificate
+	role := list.RoleIssuer
+	use := j.issuersSigning(issuer)
+	use.at = k.At
+	use.undated = false
+	use.existed = min(j.issued, cmp.Or(k.Stamped, j.issued))
 	if k.Part == credential.MadeSeal {
 		role = list.RoleSealMaker
 		if k.At < c.NotBefore && c.NotBefore <= j.issued { // real seals carry the date of an order or of an earlier certificate
 			use.at = c.NotBefore
 		}
 	}
-	best, detail = credential.Undecided, "no anchor with the role "+string(role)+" covers the certificate"
+	best = credential.Undecided
+	detail = "no anchor with the role " + string(role) + " covers the certificate"
 	covered := false
 	for a := range covering(issuer.province, c, role) {
 		s := &signer{anchor: a, province: issuer.province, path: a.Path}
@@ -38,10 +43,13 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 			if err != nil {
 				continue
 			}
-			s.path, s.carried = slices.Concat([]*certs.Certificate{c}, a.Path), 1
+			s.path = slices.Concat([]*certs.Certificate{c}, a.Path)
+			s.carried = 1
 		}
 		if status, why := j.statusUnder(s, issuer, role, use, j.issued); !covered || status < best {
-			best, detail, covered = status, why, true
+			best = status
+			detail = why
+			covered = true
 		}
 		if best <= credential.Unusual {
 			break
@@ -54,7 +62,8 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 // the age of a stamp, so none counts after a theft of the key.
 func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
 	use := j.signingIn(issuer.province)
-	use.at, use.undated = at, false
+	use.at = at
+	use.undated = false
 	for a := range issuer.province.List.Flagged(list.RoleTimeStamp.Flag()).Anchors() {
 		if !use.logOpen || a.Certificate.CA || !named(a.Certificate) {
 			continue
@@ -69,7 +78,8 @@ func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs
 
 // statusUnder returns the worst finding of couldSign about the party s. The events of its own and of the issuer's authority count.
 func (j *judgement) statusUnder(s, issuer *signer, role list.Role, use signing, granted trust.Time) (worst credential.KeyStatus, detail string) {
-	s, found := s.at(j.view.National, use.at), newVerdict(j.in)
+	s = s.at(j.view.National, use.at)
+	found := newVerdict(j.in)
 	j.couldSign(found, &keyUse{
 		signing:     use,
 		role:        role,
@@ -92,7 +102,8 @@ func (j *judgement) statusUnder(s, issuer *signer, role list.Role, use signing, 
 			status = credential.Barred
 		}
 		if status > worst {
-			worst, detail = status, strings.TrimSuffix(string(r.Finding)+": "+r.Detail, ": ")
+			worst = status
+			detail = strings.TrimSuffix(string(r.Finding)+": "+r.Detail, ": ")
 		}
 	}
 	return worst, detail

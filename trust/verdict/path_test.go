@@ -22,7 +22,11 @@ func certify(name string, of *sm2sig.PrivateKey, by *certs.Certificate, byKey *s
 
 func authorityOf(from, until trust.Time, pathLen int) func(*certs.Template) {
 	return func(t *certs.Template) {
-		t.CA, t.PathLen, t.NotBefore, t.NotAfter, t.OrganizationCode = true, pathLen, from, until, ""
+		t.CA = true
+		t.PathLen = pathLen
+		t.NotBefore = from
+		t.NotAfter = until
+		t.OrganizationCode = ""
 	}
 }
 

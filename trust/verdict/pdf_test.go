@@ -24,10 +24,13 @@ import (
 
 // pdfWorld lets the police and the harbour seal PDFs, and makes second a seal maker.
 func (w *world) pdfWorld() {
-	w.police().Formats, w.anchor(zhejiang, "harbour").Formats = []string{pdf.Format}, []string{pdf.Format}
+	w.police().Formats = []string{pdf.Format}
+	w.anchor(zhejiang, "harbour").Formats = []string{pdf.Format}
 	maker := w.anchor(shanghai, "second")
-	maker.Roles, maker.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
-	w.lists[shanghai].SubjectKeyDigest, w.lists[zhejiang].SubjectKeyDigest = fileKey.Digest(), harbourFileKey.Digest()
+	maker.Roles = []list.Role{list.RoleSealMaker}
+	maker.CredentialTypes = []string{}
+	w.lists[shanghai].SubjectKeyDigest = fileKey.Digest()
+	w.lists[zhejiang].SubjectKeyDigest = harbourFileKey.Digest()
 	w.q.SubjectKeys = heldKeys{fileKey, harbourFileKey}
 }
 
@@ -52,7 +55,9 @@ func byAnybody() pdftest.Signing {
 func asPatent(w *world) pdftest.Signing {
 	s := byPolice()
 	maker := ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey}
-	s.Value.Form, s.Z, s.Place = ofdtest.V4, true, pdfbuild.Signature{Annotation: true}
+	s.Value.Form = ofdtest.V4
+	s.Z = true
+	s.Place = pdfbuild.Signature{Annotation: true}
 	s.Value.Seal = ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{keys().police}, Created: grant, From: grant, Until: end}.Make(w.t)
 	return s
 }
@@ -128,11 +133,13 @@ func shownPDF(status statuslog.Status, change pdfChange) func(*world) {
 // pdfRows are also a section of the matrix.
 var pdfRows = func() []row {
 	const (
-		open, bad = verdict.Indeterminate, verdict.Invalid
-		affirmed  = statuslog.StatusValid
-		revoked   = statuslog.StatusRevoked
+		open     = verdict.Indeterminate
+		bad      = verdict.Invalid
+		affirmed = statuslog.StatusValid
+		revoked  = statuslog.StatusRevoked
 	)
-	genuine, changed := codes{verdict.FileStatusNotStated}, codes{verdict.ChangedAfterSealing}
+	genuine := codes{verdict.FileStatusNotStated}
+	changed := codes{verdict.ChangedAfterSealing}
 	countersigned := codes{verdict.ChangedAfterSealing, verdict.LaterSignature}
 	revokedAndChanged := codes{verdict.CredentialRevoked, verdict.ChangedAfterSealing}
 	patent := func(w *world, _ pdfbuild.File) []byte { return pdftest.Seal(w.t, pdftest.Document(), asPatent(w)).Data }

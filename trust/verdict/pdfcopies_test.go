@@ -76,7 +76,8 @@ func TestPDFCopyThatWasChanged(t *testing.T) {
 // An authority seals what others hand in, and may be granted PDF for its letters alone.
 func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 	c := newCopying(t, copies.PDF)
-	entry, k := entryOf(c.copy), keys()
+	entry := entryOf(c.copy)
+	k := keys()
 	seal := ofdtest.Seal{
 		Version: 4,
 		Created: grant,
@@ -134,7 +135,9 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 		c := newCopying(t, copies.OFD)
 		c.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
 		a := c.anchor(shanghai, "ca")
-		a.Roles, a.StatusKeys, a.Formats = []list.Role{list.RoleCopyMaker}, []list.StatusKey{}, []string{"OFD"}
+		a.Roles = []list.Role{list.RoleCopyMaker}
+		a.StatusKeys = []list.StatusKey{}
+		a.Formats = []string{"OFD"}
 		return c
 	}
 	first := newMaking()
@@ -193,7 +196,8 @@ func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
 		}
 	}
 	claims := must(pdf.Read(c.copy, nil))
-	claims.Identifier, claims.Authority = must(identifier.NewLicence(residence, cityHall, "20260001", 1)).Text(), ""
+	claims.Identifier = must(identifier.NewLicence(residence, cityHall, "20260001", 1)).Text()
+	claims.Authority = ""
 	if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, keys().policeKey)))); !v.Has(verdict.IssuerNotEnrolled) {
 		t.Errorf("another authority's identifier alone: verdict = %s %v, want issuer-not-enrolled", v.Result, findingsOf(v))
 	}

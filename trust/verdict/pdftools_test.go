@@ -50,7 +50,9 @@ func (dir workshop) world(t *testing.T, algorithm, affirmed string) *world {
 	w.province(shanghai).Algorithms = []string{"SM2", "RS256"}
 	w.police().Certificate = dir.read(algorithm + "-signer.der")
 	stamper := anchor("stamper", cityHall, dir.read(algorithm+"-stamper.der"))
-	stamper.Roles, stamper.CredentialTypes, stamper.Formats = []list.Role{list.RoleTimeStamp}, []string{}, w.police().Formats
+	stamper.Roles = []list.Role{list.RoleTimeStamp}
+	stamper.CredentialTypes = []string{}
+	stamper.Formats = w.police().Formats
 	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, stamper)
 	return w
 }
@@ -88,7 +90,8 @@ func TestPDFTools(t *testing.T) {
 		for shape, want := range map[string]codes{"plain": nil, "direct": nil, "twice": nil, "stamped": {verdict.TimeStamped}} {
 			name := algorithm + "-" + shape + ".pdf"
 			t.Run(name, func(t *testing.T) {
-				w, file := dir.world(t, algorithm, name), dir.read(name)
+				w := dir.world(t, algorithm, name)
+				file := dir.read(name)
 				if v := w.judgePDF(file); v.Result != verdict.Valid || !slices.Equal(findingsOf(v), want) {
 					t.Errorf("verdict = %s %v, want valid %v", v.Result, v.Reasons, want)
 				}

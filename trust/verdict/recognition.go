@@ -52,7 +52,8 @@ func recognize(view *registry.View, err error) (claimed credential.Foreign, foun
 		case r.Several || (len(r.Candidates) > 0 && len(found.Candidates) > 0):
 			return credential.Foreign{}, pattern.Recognition{}
 		case len(r.Candidates) > 0:
-			claimed, found = code, r
+			claimed = code
+			found = r
 		}
 	}
 	return claimed, found
@@ -65,14 +66,16 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 		return nil
 	}
 	v := newVerdict(in)
-	v.Basis, v.Evidence.NationalList = "", view.National.Sequence
+	v.Basis = ""
+	v.Evidence.NationalList = view.National.Sequence
 	if found.Several {
 		v.report(SeveralCredentials, "two scans have run together, or the keyboard has changed one; clear the field and scan once")
 		return v.conclude()
 	}
 	code := CodeAmbiguous
 	if home, ok := found.Home(trust.Province(in.Province), in.Pattern); ok {
-		code, found.Candidates = whyUnsent(home), []pattern.Candidate{home}
+		code = whyUnsent(home)
+		found.Candidates = []pattern.Candidate{home}
 		if p := listedProvince(view, home.Province); in.Offline && code == CodeNotServed && p != nil && p.List == nil {
 			code = whyUnsent(pattern.Candidate{Pattern: home.Pattern, Served: true}) // the pack does not cover the province
 		}
@@ -91,7 +94,8 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 			App:        c.App,
 		}
 		if entry, listed := view.National.Province(c.Province); listed && c.App == "" {
-			is.ProvinceZH, is.ProvinceEN = entry.NameZH, entry.NameEN
+			is.ProvinceZH = entry.NameZH
+			is.ProvinceEN = entry.NameEN
 		}
 		v.Candidates = append(v.Candidates, is)
 		names = append(names, is.String())

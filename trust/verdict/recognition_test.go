@@ -97,7 +97,9 @@ func shareStart(w *world) { w.serve(zhejiang, w.lists[shanghai].Codes[0]) }
 
 func endShanghai(w *world, status national.Status) {
 	p := w.province(shanghai)
-	p.History, p.Status, p.Since = []national.Period{{Status: national.Admitted, Since: grant}}, status, now-2*day
+	p.History = []national.Period{{Status: national.Admitted, Since: grant}}
+	p.Status = status
+	p.Since = now - 2*day
 }
 
 var scanRows = map[string]struct {

@@ -57,7 +57,8 @@ func InForce(view *registry.View, status registry.StatusReader, p *registry.Prov
 	issues := func(a *list.Anchored) bool { return a.IssuesType(l.credentialType) }
 	l.unlinked = r.Unlinked && (!l.unlisted || list.First(p.List.Select(list.ByType(l.credentialType)).Anchors(), issues) != nil) // or nobody can log a status
 
-	j, v := &judgement{view: view, status: status, in: in, validAt: log.Now}, newVerdict(in)
+	j := &judgement{view: view, status: status, in: in, validAt: log.Now}
+	v := newVerdict(in)
 	v.Evidence.Log = new(LogVersion)
 	j.inForce(v, p, l)
 	if l.unlisted { // any issuer of the type may be the one

@@ -20,7 +20,8 @@ func TestOnlyTheSoleIssuerLiftsTheSuspensionOfANumber(t *testing.T) {
 	for lifter, want := range map[string]string{police: query.Active, cityHall: query.Unknown} {
 		w := newWorld(t)
 		w.anchor(shanghai, "second").CredentialTypes = []string{health}
-		w.lists[shanghai].SubjectKeyDigest, w.q.SubjectKeys = one.Digest(), heldKeys{one}
+		w.lists[shanghai].SubjectKeyDigest = one.Digest()
+		w.q.SubjectKeys = heldKeys{one}
 		w.say(shanghai, police, 1, statuslog.Event{Subject: number, Status: statuslog.StatusSuspended, Effective: issued})
 		w.say(shanghai, lifter, 2, statuslog.Event{Subject: number, Status: statuslog.StatusValid, Effective: issued + 1, SourceCode: statement.SourceCode(1)})
 		view := w.view()

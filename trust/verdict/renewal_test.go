@@ -15,7 +15,8 @@ func sameKey(w *world, from, until trust.Time) *list.Anchor {
 	k := keys()
 	a := double(w, "twice", police)
 	a.Certificate = must(certs.Issue(rand.Reader, certs.Template{CommonName: "police", NotBefore: from, NotAfter: until}, k.policeKey.Public(), k.root, k.rootKey))
-	a.Since, w.c.Anchor = from, ""
+	a.Since = from
+	w.c.Anchor = ""
 	return a
 }
 
@@ -34,15 +35,21 @@ var renewalRows = []row{
 	}, verdict.Indeterminate, codes{verdict.KeyInDoubt}},
 	{"the anchor of an earlier certificate is suspended", func(w *world) {
 		a := sameKey(w, begin, issued+day)
-		a.History, a.Status, a.Since = []list.Period{{Status: list.Granted, Since: begin}}, list.Suspended, issued-day
+		a.History = []list.Period{{Status: list.Granted, Since: begin}}
+		a.Status = list.Suspended
+		a.Since = issued - day
 	}, verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 	{"the renewal is revoked, so a thief may have chosen the time", func(w *world) {
 		endCertificate(w, sameKey(w, issued+day, end+day).Certificate, statuslog.StatusRevoked, issued+2*day)
 	}, verdict.Indeterminate, codes{verdict.KeyInDoubt}},
 	{"the key of an earlier certificate is compromised", func(w *world) {
 		a := sameKey(w, begin, issued-day)
-		a.CompromisedSince, a.LastTrustedIndex = issued-2*day, new(uint64)
+		a.CompromisedSince = issued - 2*day
+		a.LastTrustedIndex = new(uint64)
 	}, verdict.Invalid, codes{verdict.KeyCompromised}},
-	{"the renewal is of another authority", func(w *world) { sameKey(w, issued+day, end+day).Authority, w.c.Authority = cityHall, "" },
+	{"the renewal is of another authority", func(w *world) {
+		sameKey(w, issued+day, end+day).Authority = cityHall
+		w.c.Authority = ""
+	},
 		verdict.Indeterminate, codes{verdict.IssuersDisagree}},
 }

@@ -57,9 +57,11 @@ func makerCAs(revokeNamesake bool) func(*world) {
 			t.Organization = "Hutong test"
 		})
 		maker := w.anchor(shanghai, "second")
-		maker.Certificate, maker.Subjects = k.ca.Raw, []string{stranger}
+		maker.Certificate = k.ca.Raw
+		maker.Subjects = []string{stranger}
 		other := *maker
-		other.ID, other.Certificate = "third", namesake.Raw
+		other.ID = "third"
+		other.Certificate = namesake.Raw
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, other)
 		w.rootRevokes(map[bool]*certs.Certificate{false: k.ca, true: namesake}[revokeNamesake], certs.CACompromise, grant-day)
 	}
@@ -76,7 +78,8 @@ var revokedCARows = []row{
 	{"on hold after the issue", underRevokedCA(certs.CertificateHold, issued+1), verdict.Indeterminate, codes{verdict.CertificateSuspendedLater}},
 	{"the province's log calls it valid", underRevokedCA(certs.CertificateHold, issued, func(w *world) {
 		lift := certificateEvent(keys().ca.Raw)
-		lift.Status, lift.Effective = statuslog.StatusValid, now-1
+		lift.Status = statuslog.StatusValid
+		lift.Effective = now - 1
 		w.say(shanghai, police, 0, lift)
 		w.say(shanghai, statuslog.CRLAuthority, 1, lift)
 	}), verdict.Invalid, codes{verdict.CertificateSuspended}},
@@ -99,7 +102,8 @@ var revokedCARows = []row{
 	{"above the seal maker, by a CRL in the province's log", func(w *world) {
 		makerUnderCA(w)
 		revocation := certificateEvent(keys().ca.Raw)
-		revocation.Status, revocation.Effective = statuslog.StatusRevoked, grant
+		revocation.Status = statuslog.StatusRevoked
+		revocation.Effective = grant
 		w.say(shanghai, statuslog.CRLAuthority, 0, revocation)
 	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
 	{"above the seal maker, on hold", makerUnderRevokedCA(certs.CertificateHold, issued), verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
@@ -129,7 +133,10 @@ var revokedCARows = []row{
 }
 
 func asCA(a *list.Anchor) *list.Anchor {
-	a.Roles, a.Subjects, a.CredentialTypes, a.Formats = []list.Role{list.RoleCA}, nil, nil, nil
+	a.Roles = []list.Role{list.RoleCA}
+	a.Subjects = nil
+	a.CredentialTypes = nil
+	a.Formats = nil
 	a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	return a
 }

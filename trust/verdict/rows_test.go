@@ -160,7 +160,12 @@ func TestAllWell(t *testing.T) {
 
 // TestStepOutcomes checks that steps which need an anchor are skipped without one.
 func TestStepOutcomes(t *testing.T) {
-	const p, f, u, s = verdict.Passed, verdict.Failed, verdict.Unknown, verdict.Skipped
+	const (
+		p = verdict.Passed
+		f = verdict.Failed
+		u = verdict.Unknown
+		s = verdict.Skipped
+	)
 	for _, r := range []struct {
 		name   string
 		change func(w *world)
@@ -169,7 +174,11 @@ func TestStepOutcomes(t *testing.T) {
 		{"forged", func(w *world) { w.c.Signature[0] ^= 1 }, []verdict.Outcome{p, f, s, s, s, s, s, s, p}},
 		{"unknown issuer", func(w *world) { w.c.Anchor = "nobody" }, []verdict.Outcome{p, u, s, s, s, s, s, s, p}},
 		{"carried certificate not listed", func(w *world) { w.carry(keys().unlisted) }, []verdict.Outcome{p, u, s, s, s, s, s, s, p}},
-		{"presentation", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now, now+60 }, []verdict.Outcome{p, p, p, p, p, p, p, p, p}},
+		{"presentation", func(w *world) {
+			w.c.Presentation = true
+			w.c.Issued = now
+			w.c.Expires = now + 60
+		}, []verdict.Outcome{p, p, p, p, p, p, p, p, p}},
 		{"no national list", func(w *world) { w.noNational = true }, []verdict.Outcome{p, u, s, s, s, s, s, s, s}},
 		{"issuers disagree", func(w *world) {
 			withdraw(double(w, "twice", police), issued)

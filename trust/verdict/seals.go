@@ -34,7 +34,9 @@ func (j *judgement) stamped(s *signer) *judgement {
 		return j
 	}
 	own := *j
-	own.issued, own.proved, own.issueAssumed = at, true, false
+	own.issued = at
+	own.proved = true
+	own.issueAssumed = false
 	return &own
 }
 

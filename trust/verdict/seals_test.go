@@ -46,7 +46,8 @@ func (w *world) sealed(change func(*sealing)) {
 	w.anchor(shanghai, "ca").Formats = []string{ofd.Format}
 	w.anchor(shanghai, "ca").StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	maker := w.anchor(shanghai, "second")
-	maker.Roles, maker.CredentialTypes = []list.Role{list.RoleSealMaker}, []string{}
+	maker.Roles = []list.Role{list.RoleSealMaker}
+	maker.CredentialTypes = []string{}
 
 	number := must(identifier.NewLicence(residence, police, "20260001", 1))
 	x := &sealing{metadata: []string{"ZZBS", number.Text(), "有效期截止日期", "20270101"}}
@@ -128,7 +129,8 @@ func makerUnderCA(w *world) {
 // shareMaker lets the library list the city hall's seal maker too.
 func (w *world) shareMaker() {
 	a := *w.anchor(shanghai, "second")
-	a.ID, a.Authority = "third", library
+	a.ID = "third"
+	a.Authority = library
 	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 }
 
@@ -152,7 +154,8 @@ func stampedAt(at trust.Time, change func(*ofdtest.Stamp)) func(*world) {
 			change(x.signing.Value.Stamp)
 		})
 		stamper := anchor("stamper", cityHall, k.stamper)
-		stamper.Roles, stamper.CredentialTypes = []list.Role{list.RoleTimeStamp}, []string{}
+		stamper.Roles = []list.Role{list.RoleTimeStamp}
+		stamper.CredentialTypes = []string{}
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, stamper)
 	}
 }
@@ -161,7 +164,10 @@ const pageFile = "Doc_0/Pages/Page_0/Content.xml"
 
 // Nobody without the key can change which of the signed contents a viewer displays.
 func TestUnsignedPartsChooseNothing(t *testing.T) {
-	const document, side = "Doc_0/Document.xml", "Doc_0/CustomDatas.xml"
+	const (
+		document = "Doc_0/Document.xml"
+		side     = "Doc_0/CustomDatas.xml"
+	)
 	metadata := func(until string) []byte {
 		return []byte(`<CustomDatas><CustomData Name="ZZBS">1</CustomData><CustomData Name="ZZLXDM">` + residence + `</CustomData><CustomData Name="ZZYXQJZRQ">` + until + `</CustomData></CustomDatas>`)
 	}

@@ -41,7 +41,8 @@ func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, own signing) {
 			if err != nil {
 				v.once(statusErrorFinding(err), "")
 			} else if len(entries) > 0 {
-				use, what := j.sealing(s, seal, own), fmt.Sprintf("seal %d, according to %s", i+1, authority)
+				use := j.sealing(s, seal, own)
+				what := fmt.Sprintf("seal %d, according to %s", i+1, authority)
 				j.judgeSigning(v, &use, &sealCodes, what, entries, j.sealState(entries, own.log.Now, seal.Time, use.at))
 			}
 		}
@@ -71,7 +72,8 @@ func (j *judgement) sealAuthorities(s *signer, seal *credential.Seal) []string {
 // ownerOf returns the only authority that was granted c in a role at a time or, among several, the one that c names. Otherwise it
 // returns "".
 func ownerOf(p *registry.Province, c *certs.Certificate, role list.Role, at trust.Time) (owner string) {
-	named, several := c.OrganizationCode(), false
+	named := c.OrganizationCode()
+	several := false
 	for a := range covering(p, c, role) {
 		if then, _, _ := a.StatusAt(at); then != list.Granted {
 			continue
@@ -79,7 +81,8 @@ func ownerOf(p *registry.Province, c *certs.Certificate, role list.Role, at trus
 		if a.Authority == named {
 			return named
 		}
-		several, owner = several || (owner != "" && owner != a.Authority), a.Authority
+		several = several || (owner != "" && owner != a.Authority)
+		owner = a.Authority
 		if several && !p.HasAuthority(named) {
 			break
 		}
@@ -96,9 +99,11 @@ func (j *judgement) sealing(s *signer, seal *credential.Seal, use signing) signi
 	if a == nil {
 		return use
 	}
-	use.at, use.undated = seal.Time, false
+	use.at = seal.Time
+	use.undated = false
 	if own := a.Stamped(func() credential.SealTrust { return j.sealTrust(s) }); own != 0 {
-		use.at, use.existed = own, own
+		use.at = own
+		use.existed = own
 	}
 	return use
 }

@@ -135,7 +135,9 @@ var sealStatusRows = []row{
 	sealRow("lost before the sealing", verdict.Invalid, codes{verdict.SealLost}, sealedPlainly, sealIs(sealLost, issued)),
 	sealRow("the maker's authority is overdue", verdict.Indeterminate, codes{verdict.SealStatusOther}, sealedPlainly, func(w *world) {
 		a := w.anchor(shanghai, "second")
-		a.StatusCoverage, a.StatusSigner, a.StatusKeys = list.Coverage{Kind: list.CoverageLog, Since: begin, Interval: 60}, list.SignerOperator, nil
+		a.StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: begin, Interval: 60}
+		a.StatusSigner = list.SignerOperator
+		a.StatusKeys = nil
 	}),
 	sealRow("lost later", verdict.Indeterminate, codes{verdict.SealLostUnproven}, sealedPlainly, sealIs(sealLost, moment)),
 	sealRow("lost later, asked about an earlier time", verdict.Indeterminate, codes{verdict.SealLostUnproven},
@@ -219,9 +221,11 @@ var sealStatusRows = []row{
 	sealRow("a lost seal is left out", verdict.Valid, nil, func(w *world) { w.sealed(func(x *sealing) { x.form = ofdtest.Message }) }, sealIs(sealLost, issued)),
 	{"a certificate ended, then revoked, asked in between", func(w *world) {
 		e := certificateEvent(keys().police)
-		e.Status, e.Effective = statuslog.StatusCancelled, moment
+		e.Status = statuslog.StatusCancelled
+		e.Effective = moment
 		w.say(shanghai, police, 0, e)
-		e.Status, e.Effective = statuslog.StatusRevoked, moment+day
+		e.Status = statuslog.StatusRevoked
+		e.Effective = moment + day
 		w.say(shanghai, police, 1, e)
 		w.q.ValidAt = moment + 1
 	}, verdict.Indeterminate, codes{verdict.CertificateRevokedUnproven}},

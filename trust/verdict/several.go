@@ -23,7 +23,8 @@ func (j *judgement) amongSigners(signers, all []signer) *Verdict {
 		verdicts = withoutSilent(append(verdicts, slices.DeleteFunc(underEach(others, j.assess), statesNothing)...))
 	}
 	first := verdicts[0]
-	agree, oneIssuer := true, true
+	agree := true
+	oneIssuer := true
 	var summary strings.Builder
 	for i, v := range verdicts {
 		agree = agree && v.Result == first.Result
@@ -122,7 +123,8 @@ func underEach(signers []signer, assess func(*signer) *Verdict) (kept []*Verdict
 // yieldsTo reports whether the verdict under other replaces the verdict under s. The newest certificate that covers the time of issue
 // decides. A theft shows in both verdicts. A suspension of the anchor does not, so such an anchor never yields.
 func yieldsTo(s *signer, v *Verdict, other *signer, others *Verdict) bool {
-	a, b := s.anchor.Certificate, other.anchor.Certificate
+	a := s.anchor.Certificate
+	b := other.anchor.Certificate
 	renewal := s.carried+other.carried == 0 && s.sameAuthority(*other) && a.SigningKey() == b.SigningKey() && a.NotAfter != b.NotAfter
 	if !renewal || s.anchor.Status == list.Suspended || !coversIssue(others) {
 		return false

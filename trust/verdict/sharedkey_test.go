@@ -73,11 +73,13 @@ func TestSharedKeyCountsForTheIssuer(t *testing.T) {
 		for _, order := range []string{"S", "SS", "SI", "IS", "SSI", "SIS", "ISI", "ISS"} {
 			for _, ofIssuer := range []bool{false, true} {
 				onPlatforms(t, func(p platform) {
-					changed, want := p.other, verdict.Valid
+					changed := p.other
+					want := verdict.Valid
 					if ofIssuer && strings.Contains(order, "IS") {
 						return // that signature does not count; see TestLaterSignatures
 					} else if ofIssuer {
-						changed, want = p.issuer, row.ofIssuer
+						changed = p.issuer
+						want = row.ofIssuer
 					}
 					row.change(p.shared(changed))
 					file := p.sign(t, order)[len(order)-1]
@@ -97,7 +99,8 @@ func TestSharedKeyTakesNoFileOver(t *testing.T) {
 		for _, end := range []trust.Time{0, ended.Expires} {
 			for _, affirmed := range []int{1, 2} {
 				onPlatforms(t, func(p platform) {
-					revisions, e := p.sign(t, order), ended
+					revisions := p.sign(t, order)
+					e := ended
 					slices.Reverse(revisions)
 					e.Expires = end
 					fileEvent(p.issuer, rangeOf(revisions[1]), e)(p.world)
@@ -167,8 +170,15 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 // Two provinces list the issuer's first key and that of a co-signer. The provinces that list the key of the issuer's last signature judge
 // the co-signer. Of the findings under an earlier signature a withdrawal remains, but not a doubt.
 func TestWhoJudgesACosigner(t *testing.T) {
-	const shared, own, both = "the shared key", "a key that only Shanghai lists", "the shared key without the page, and then the other"
-	const valid, indeterminate = verdict.Valid, verdict.Indeterminate
+	const (
+		shared = "the shared key"
+		own    = "a key that only Shanghai lists"
+		both   = "the shared key without the page, and then the other"
+	)
+	const (
+		valid         = verdict.Valid
+		indeterminate = verdict.Indeterminate
+	)
 	for _, c := range []struct {
 		name              string
 		act               func(*world)
@@ -221,7 +231,8 @@ func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 	for _, issuer := range []string{police, library} {
 		w := newWorld(t)
 		w.sealed(plain)
-		w.lists[shanghai].SubjectKeyDigest, w.q.SubjectKeys = fileKey.Digest(), heldKeys{fileKey}
+		w.lists[shanghai].SubjectKeyDigest = fileKey.Digest()
+		w.q.SubjectKeys = heldKeys{fileKey}
 		double(w, "shared", library).Formats = []string{ofd.Format}
 		first := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
 		second := first

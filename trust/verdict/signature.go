@@ -141,14 +141,16 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 // candidates returns the anchors whose own key may have signed, and the CAs that a carried certificate names as its issuer. It counts all
 // of them, and loads only those of the provinces that withinBound keeps.
 func (s *signerSearch) candidates(chain *carriedChain) (kept []*list.Anchored, all int, dropped map[trust.Province]bool) {
-	search, provinces := registry.Search{Credential: s.cred}, s.view.Searched(s.cred)
+	search := registry.Search{Credential: s.cred}
+	provinces := s.view.Searched(s.cred)
 	for _, c := range chain.certificates {
 		search.Issuers = append(search.Issuers, c.Issuer())
 	}
 	of := map[trust.Province]int{}
 	for _, p := range provinces {
 		if n := p.CountCandidates(search, maxCandidates); n > 0 {
-			of[p.Code], all = n, all+n
+			of[p.Code] = n
+			all = all + n
 		}
 	}
 	dropped = withinBound(of, all)

@@ -53,7 +53,8 @@ func (j *judgement) issuersSigning(s *signer) signing {
 // signingState folds one authority's events about a certificate or a seal at the requested time. A thief can backdate signatures, so a
 // theft and a doubt apply to any requested time.
 func (j *judgement) signingState(entries []statuslog.Entry, now trust.Time) statuslog.State {
-	state, latest := statuslog.Fold(entries, j.validAt), statuslog.Fold(entries, now)
+	state := statuslog.Fold(entries, j.validAt)
+	latest := statuslog.Fold(entries, now)
 	inForce := state.Status == 0 || state.Status == statuslog.StatusValid
 	if (latest.Status == statuslog.StatusRevoked && (inForce || state.Final)) || (latest.Status == statuslog.StatusInDoubt && inForce) {
 		return latest
@@ -80,7 +81,8 @@ func (j *judgement) judgeSigning(v *Verdict, use *signing, c *signingCodes, what
 		}
 	}
 	later := !use.undated && !use.at.IsZero() && use.at < state.Since
-	suspended, stolen := state.Status == statuslog.StatusSuspended, state.Status == statuslog.StatusRevoked
+	suspended := state.Status == statuslog.StatusSuspended
+	stolen := state.Status == statuslog.StatusRevoked
 	switch {
 	case state.Status == statuslog.StatusInDoubt:
 		v.report(StatusInDoubt, detail)

@@ -20,7 +20,8 @@ var central = string(must(identifier.MakeUSCC("11", "100000", "00000005")))
 
 // underOwnCA returns a signer with a new key, under a CA that is no national root.
 func underOwnCA(name string) ofdtest.Holder {
-	k, key := keys(), must(sm2sig.Generate(rand.Reader))
+	k := keys()
+	key := must(sm2sig.Generate(rand.Reader))
 	t := certs.Template{CommonName: name, NotBefore: begin, NotAfter: end}
 	return ofdtest.Holder{Certificate: holderOf(must(certs.Issue(rand.Reader, t, key.Public(), k.foreignCA, k.foreignCAKey))), Key: key}
 }
@@ -28,7 +29,8 @@ func underOwnCA(name string) ofdtest.Holder {
 // single makes Shanghai list by as a single signer of PDFs in place of the police.
 func (w *world) single(by ofdtest.Holder, authority string) {
 	w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
-	w.police().Certificate, w.police().Authority = by.Certificate.Raw, authority
+	w.police().Certificate = by.Certificate.Raw
+	w.police().Authority = authority
 	w.province(shanghai).Authorities = []string{central}
 }
 
@@ -41,17 +43,27 @@ func (w *world) alsoInZhejiang(by ofdtest.Holder) *list.Anchor {
 
 // refuse makes nodes reject an anchor of Shanghai, for a type that the province may not grant.
 func (w *world) refuse(a *list.Anchor) {
-	w.province(shanghai).Types, a.CredentialTypes = []string{residence}, []string{health}
+	w.province(shanghai).Types = []string{residence}
+	a.CredentialTypes = []string{health}
 }
 
 func TestSignersOfPDFs(t *testing.T) {
-	const open, bad = verdict.Indeterminate, verdict.Invalid
+	const (
+		open = verdict.Indeterminate
+		bad  = verdict.Invalid
+	)
 	type signer = ofdtest.Holder
-	coded, plain, local := underOwnCA("局 "+central), underOwnCA("中心"), underOwnCA("局 "+police)
-	renewed, underCA, uncoded := underOwnCA("局 "+central), certified("局", unenrolled), certified("局", "")
+	coded := underOwnCA("局 " + central)
+	plain := underOwnCA("中心")
+	local := underOwnCA("局 " + police)
+	renewed := underOwnCA("局 " + central)
+	underCA := certified("局", unenrolled)
+	uncoded := certified("局", "")
 	caFor := func(w *world, subject string) *list.Anchor {
 		a := w.anchor(shanghai, "ca")
-		a.Subjects, a.Authority, a.Formats = []string{subject}, unenrolled, []string{pdf.Format}
+		a.Subjects = []string{subject}
+		a.Authority = unenrolled
+		a.Formats = []string{pdf.Format}
 		return a
 	}
 	refused := codes{verdict.AnchorRefused}

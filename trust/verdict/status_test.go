@@ -192,7 +192,10 @@ func deltaUntil(nextUpdate trust.Time) func(*world) {
 	}
 }
 
-const crlAddress, crlPoint = "ldap://ca.example/cn=crl1", "cn=crl1"
+const (
+	crlAddress = "ldap://ca.example/cn=crl1"
+	crlPoint   = "cn=crl1"
+)
 
 // partition gives an anchor an address, and logs a CRL from there.
 func (w *world) partition(a *list.Anchor, ca *certs.Certificate, nextUpdate trust.Time) {
@@ -209,7 +212,8 @@ func (w *world) partition(a *list.Anchor, ca *certs.Certificate, nextUpdate trus
 // listRefused lists a CA for the city hall with a type that Shanghai may not grant.
 func (w *world) listRefused(ca []byte) {
 	a := anchor("their-ca", cityHall, ca)
-	a.CredentialTypes, w.province(shanghai).Types = []string{health}, []string{residence}
+	a.CredentialTypes = []string{health}
+	w.province(shanghai).Types = []string{residence}
 	w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 }
 
@@ -292,7 +296,8 @@ var certificateStatusRows = []row{
 	}), verdict.Indeterminate, codes{verdict.CertificateSuspendedLater}},
 	{"replaced later, no time of issue stated", func(w *world) {
 		certificateIs(keys().deepLeaf, police, statuslog.StatusSuperseded, issued+1)(w)
-		w.c.Issued, w.c.NotBefore = 0, issued
+		w.c.Issued = 0
+		w.c.NotBefore = issued
 	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
 	{"revoked by another authority that lists its CA", func(w *world) {
 		certificateIs(keys().subCA.Raw, cityHall, statuslog.StatusRevoked, issued)(w)
@@ -305,12 +310,16 @@ var certificateStatusRows = []row{
 	{"revoked by a CRL, corrected by its own authority", func(w *world) {
 		certificateIs(keys().deepLeaf, statuslog.CRLAuthority, statuslog.StatusRevoked, issued)(w)
 		e := certificateEvent(keys().deepLeaf)
-		e.Status, e.Corrects = statuslog.StatusValid, &statuslog.EventRef{}
+		e.Status = statuslog.StatusValid
+		e.Corrects = &statuslog.EventRef{}
 		w.say(shanghai, police, 1, e)
 	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
 	{"certificate suspended at issue, revoked since, asked about a day between", func(w *world) {
-		suspended, revoked := certificateEvent(w.police().Certificate), certificateEvent(w.police().Certificate)
-		suspended.Status, suspended.Effective, revoked.Effective = statuslog.StatusSuspended, issued-1, now-day
+		suspended := certificateEvent(w.police().Certificate)
+		revoked := certificateEvent(w.police().Certificate)
+		suspended.Status = statuslog.StatusSuspended
+		suspended.Effective = issued - 1
+		revoked.Effective = now - day
 		w.say(shanghai, police, 0, suspended)
 		w.say(shanghai, police, 1, revoked)
 		w.q.ValidAt = now - 2*day
@@ -349,7 +358,8 @@ var certificateStatusRows = []row{
 	}, verdict.Indeterminate, codes{verdict.CRLPastGrace}},
 	{"another anchor's partition past grace", func(w *world) {
 		other := *w.police()
-		other.ID, other.Certificate = "zz", keys().ca.Raw
+		other.ID = "zz"
+		other.Certificate = keys().ca.Raw
 		w.partition(&other, keys().root, now-2*day)
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, other)
 	}, verdict.Valid, nil},
@@ -472,13 +482,37 @@ var dateRows = []row{
 		w.q.ValidAt = issued - skew - 1
 	}, verdict.Invalid, codes{verdict.NotYetValid}},
 
-	{"presentation of 24 hours", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now-1, now-1+day }, verdict.Valid, nil},
-	{"presentation of a second more", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now-1, now+day }, verdict.Invalid, codes{verdict.PresentationUnbounded}},
-	{"presentation of more than a duration can hold", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now, 1<<62 }, verdict.Invalid, codes{verdict.PresentationUnbounded}},
-	{"presentation without expiry", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now, 0 }, verdict.Invalid, codes{verdict.PresentationUnbounded}},
-	{"presentation without issue", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, 0, 5 }, verdict.Invalid,
+	{"presentation of 24 hours", func(w *world) {
+		w.c.Presentation = true
+		w.c.Issued = now - 1
+		w.c.Expires = now - 1 + day
+	}, verdict.Valid, nil},
+	{"presentation of a second more", func(w *world) {
+		w.c.Presentation = true
+		w.c.Issued = now - 1
+		w.c.Expires = now + day
+	}, verdict.Invalid, codes{verdict.PresentationUnbounded}},
+	{"presentation of more than a duration can hold", func(w *world) {
+		w.c.Presentation = true
+		w.c.Issued = now
+		w.c.Expires = 1 << 62
+	}, verdict.Invalid, codes{verdict.PresentationUnbounded}},
+	{"presentation without expiry", func(w *world) {
+		w.c.Presentation = true
+		w.c.Issued = now
+		w.c.Expires = 0
+	}, verdict.Invalid, codes{verdict.PresentationUnbounded}},
+	{"presentation without issue", func(w *world) {
+		w.c.Presentation = true
+		w.c.Issued = 0
+		w.c.Expires = 5
+	}, verdict.Invalid,
 		codes{verdict.PresentationUnbounded, verdict.CodeEnded, verdict.IssueTimeAbsent}},
-	{"presentation expired", func(w *world) { w.c.Presentation, w.c.Issued, w.c.Expires = true, now-60, now-1 }, verdict.Invalid, codes{verdict.CodeEnded}},
+	{"presentation expired", func(w *world) {
+		w.c.Presentation = true
+		w.c.Issued = now - 60
+		w.c.Expires = now - 1
+	}, verdict.Invalid, codes{verdict.CodeEnded}},
 }
 
 var freshnessRows = []row{
@@ -498,14 +532,24 @@ var freshnessRows = []row{
 	}, verdict.Indeterminate, codes{verdict.PastGrace}},
 	{"trust list at its next update", func(w *world) { w.lists[shanghai].NextUpdate = now }, verdict.Valid, nil},
 	{"trust list a second later", func(w *world) { w.lists[shanghai].NextUpdate = now - 1 }, verdict.Indeterminate, codes{verdict.StaleTrustList}},
-	{"trust list at the end of grace", func(w *world) { w.lists[shanghai].NextUpdate, w.lists[shanghai].Issued = now-day, now-2*day }, verdict.Indeterminate, codes{verdict.StaleTrustList}},
-	{"trust list past grace", func(w *world) { w.lists[shanghai].NextUpdate, w.lists[shanghai].Issued = now-day-1, now-2*day }, verdict.Indeterminate, codes{verdict.PastGrace}},
+	{"trust list at the end of grace", func(w *world) {
+		w.lists[shanghai].NextUpdate = now - day
+		w.lists[shanghai].Issued = now - 2*day
+	}, verdict.Indeterminate, codes{verdict.StaleTrustList}},
+	{"trust list past grace", func(w *world) {
+		w.lists[shanghai].NextUpdate = now - day - 1
+		w.lists[shanghai].Issued = now - 2*day
+	}, verdict.Indeterminate, codes{verdict.PastGrace}},
 	{"national list at its next update", func(w *world) { w.national.NextUpdate = now }, verdict.Valid, nil},
 	{"national list a second later", func(w *world) { w.national.NextUpdate = now - 1 }, verdict.Indeterminate, codes{verdict.StaleNationalList}},
-	{"national list past grace", func(w *world) { w.national.NextUpdate, w.national.Issued = now-day-1, now-2*day }, verdict.Indeterminate, codes{verdict.PastGrace}},
+	{"national list past grace", func(w *world) {
+		w.national.NextUpdate = now - day - 1
+		w.national.Issued = now - 2*day
+	}, verdict.Indeterminate, codes{verdict.PastGrace}},
 	{"rules in force that this program does not know", func(w *world) { w.national.Policy.FormatVersion = national.NewestFormat + 1 }, verdict.Indeterminate, codes{verdict.FormatNotRead}},
 	{"the worst part counts: list past grace, head stale", func(w *world) {
-		w.lists[shanghai].NextUpdate, w.lists[shanghai].Issued = now-day-1, now-2*day
+		w.lists[shanghai].NextUpdate = now - day - 1
+		w.lists[shanghai].Issued = now - 2*day
 		stale(w)
 		w.q.AcceptStale = true
 	}, verdict.Indeterminate, codes{verdict.PastGrace}},
@@ -577,11 +621,14 @@ func TestLookupsDoNotGrowWithTheAuthorities(t *testing.T) {
 	lookups := func(authorities int) int {
 		w := newWorld(t)
 		w.sealed(func(x *sealing) {
-			x.carried, x.seal.Maker = true, ofdtest.Holder{Certificate: holderOf(keys().leaf), Key: keys().leafKey}
+			x.carried = true
+			x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().leaf), Key: keys().leafKey}
 		})
 		for i := range authorities {
 			a := anchor(fmt.Sprint("z", i), string(must(identifier.MakeUSCC("11", "310000", fmt.Sprint(10000000+i)))), keys().ca.Raw)
-			a.Roles, a.CredentialTypes, a.Subjects = []list.Role{list.RoleSealMaker}, []string{}, []string{police}
+			a.Roles = []list.Role{list.RoleSealMaker}
+			a.CredentialTypes = []string{}
+			a.Subjects = []string{police}
 			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 		}
 		counted := &countedLogs{logs: &w.log}
@@ -590,7 +637,8 @@ func TestLookupsDoNotGrowWithTheAuthorities(t *testing.T) {
 		}
 		return counted.lookups
 	}
-	few, many := lookups(1), lookups(8)
+	few := lookups(1)
+	many := lookups(8)
 	if many > few {
 		t.Errorf("%d lookups with 8 authorities under the CA, want at most %d as with one", many, few)
 	}

@@ -40,7 +40,8 @@ func (v *Verdict) nameByFace(n *national.Document, face []credential.Claim) {
 	if v.Outcome(StepChain) != Passed || v.Outcome(StepFormat).worseThan(Passed) {
 		return
 	}
-	c, name := v.Credential, TypeName(face)
+	c := v.Credential
+	name := TypeName(face)
 	if other, poses := n.NameCollision(c.Type, name); poses && v.Outcome(StepGrant) == Passed {
 		v.report(TypeNameMismatch, "it has the name of "+typeLabel(n, other.Code)+", and the type "+typeLabel(n, c.Type))
 		return
@@ -52,7 +53,8 @@ func (v *Verdict) nameByFace(n *national.Document, face []credential.Claim) {
 func (v *Verdict) nameByCatalogue(types national.Catalogue) {
 	if c := v.Credential; c != nil {
 		if t, found := types.Find(c.Type); found {
-			c.TypeName, c.TypeNameEN = t.NameZH, t.NameEN
+			c.TypeName = t.NameZH
+			c.TypeNameEN = t.NameEN
 		}
 	}
 }

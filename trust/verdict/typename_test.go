@@ -21,7 +21,9 @@ func TestTypeName(t *testing.T) {
 		{"证照名称", "营业执照", Passed, Unknown, ""},
 	} {
 		v := newVerdict(Input{})
-		v.Credential, v.Checks[StepChain-1].Outcome, v.Checks[StepFormat-1].Outcome = new(Credential), row.chain, row.format
+		v.Credential = new(Credential)
+		v.Checks[StepChain-1].Outcome = row.chain
+		v.Checks[StepFormat-1].Outcome = row.format
 		v.nameByFace(nil, []credential.Claim{{Name: "持证主体", Value: "张某某"}, {Name: row.claim, Value: row.value}})
 		if got := v.Credential.TypeName; got != row.want {
 			t.Errorf("%v: TypeName = %q, want %q", row, got, row.want)

@@ -33,7 +33,8 @@ func (j *judgement) unlisted(detail string) *Verdict {
 		return j.withoutSigner(SignatureInvalid, "under the certificate that the credential carries")
 	}
 	v := o.v
-	v.Credential, v.Claimed = describe(j.cred), o.describe(j.cred)
+	v.Credential = describe(j.cred)
+	v.Claimed = o.describe(j.cred)
 	v.Evidence.NationalList = j.view.National.Sequence
 	v.pass(StepStructure)
 	o.judgeContent()
@@ -85,9 +86,12 @@ func (o *unlistedCredential) judgeContent() {
 // judgeListedKey finds the anchors that cover the signer although the credential points elsewhere. Otherwise a thief of a key would
 // escape its anchor's withdrawal by naming another anchor, province or key.
 func (o *unlistedCredential) judgeListedKey() {
-	anywhere, anyKey := *o.cred, *o.cred
-	anywhere.Province, anywhere.Anchor = "", ""
-	anyKey.Anchor, anyKey.KID = "", nil
+	anywhere := *o.cred
+	anyKey := *o.cred
+	anywhere.Province = ""
+	anywhere.Anchor = ""
+	anyKey.Anchor = ""
+	anyKey.KID = nil
 	probes := []*credential.Credential{&anywhere}
 	if o.cred.Province != "" {
 		probes = append(probes, &anyKey)
@@ -128,7 +132,8 @@ func (o *unlistedCredential) judgeRevocations() {
 		nationalAlone := signing{province: new(registry.Province), at: o.issued}
 		o.judgeKey(&keyUse{signing: nationalAlone, path: o.path}, true)
 		for _, code := range o.view.Codes() {
-			p, home := o.view.Provinces[code], slices.Contains(o.homes, code)
+			p := o.view.Provinces[code]
+			home := slices.Contains(o.homes, code)
 			knows := func(c *certs.Certificate) bool { return len(p.CAs(c.Issuer())) > 0 || len(p.ListedKey(c).Stolen) > 0 }
 			if p.Counts() && (home || slices.ContainsFunc(o.path, knows)) {
 				o.judgeKey(&keyUse{signing: o.signingIn(p), path: o.path, authorities: o.authoritiesIn(code)}, home)
@@ -142,7 +147,8 @@ func (o *unlistedCredential) judgeRevocations() {
 			continue
 		}
 		seen[key] = true
-		s, found := &signer{anchor: a, province: o.view.Provinces[a.Province]}, newVerdict(o.in)
+		s := &signer{anchor: a, province: o.view.Provinces[a.Province]}
+		found := newVerdict(o.in)
 		use := o.issuersSigning(s)
 		if !use.logOpen {
 			continue

@@ -23,7 +23,8 @@ var unenrolled = string(must(identifier.MakeUSCC("11", "310000", "00000009")))
 
 // certified returns a signer with a new key, whose certificate the test CA issued.
 func certified(name, code string) ofdtest.Holder {
-	k, key := keys(), must(sm2sig.Generate(rand.Reader))
+	k := keys()
+	key := must(sm2sig.Generate(rand.Reader))
 	t := certs.Template{CommonName: name, OrganizationCode: code, NotBefore: begin, NotAfter: end}
 	return ofdtest.Holder{Certificate: holderOf(must(certs.Issue(rand.Reader, t, key.Public(), k.ca, k.caKey))), Key: key}
 }
@@ -42,7 +43,8 @@ func retouched() ofdtest.Holder {
 // paper makes the credential an OFD in the name of an authority, or of none.
 func (w *world) paper(authority string, by ofdtest.Holder, more ...func(*sealing)) {
 	w.sealed(func(x *sealing) {
-		x.by, x.metadata = by, nil
+		x.by = by
+		x.metadata = nil
 		if authority != "" {
 			x.metadata = []string{"ZZBS", must(identifier.NewLicence(residence, authority, "20260001", 1)).Text()}
 		}
@@ -72,12 +74,17 @@ func (w *world) revokeCertificate(p trust.Province, authority string, c *certs.C
 
 func complete(w *world, p trust.Province) { w.lists[p].CompleteTypes = []string{residence} }
 
-func stolen(a *list.Anchor) { a.CompromisedSince, a.LastTrustedIndex = issued-day, new(uint64) }
+func stolen(a *list.Anchor) {
+	a.CompromisedSince = issued - day
+	a.LastTrustedIndex = new(uint64)
+}
 
 // codeOfNewKey makes the credential a code of an unlisted key and anchor.
 func (w *world) codeOfNewKey(province trust.Province, authority string, chain ...[]byte) {
 	c := claims()
-	c.Province, c.Anchor, c.Authority = province, "new", authority
+	c.Province = province
+	c.Anchor = "new"
+	c.Authority = authority
 	w.c = w.issue(c, keys().leafKey, chain...)
 }
 
@@ -206,7 +213,8 @@ var unlistedRows = []row{
 		w.c.Anchor = "new"
 	}, verdict.Invalid, codes{verdict.KeyCompromised}},
 	{"withdrawn, no anchor named, another key hint", func(w *world) {
-		w.c.Anchor, w.c.KID = "", []byte("12345678")
+		w.c.Anchor = ""
+		w.c.KID = []byte("12345678")
 		withdraw(w.police(), issued-day)
 	},
 		verdict.Invalid, codes{verdict.AnchorWithdrawn}},

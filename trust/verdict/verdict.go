@@ -297,9 +297,12 @@ func (v *Verdict) once(f Finding, detail string) {
 // reportIn records a finding in the given step. The first of the worst findings decides the step's outcome.
 func (v *Verdict) reportIn(step Step, f Finding, detail string) {
 	r := reasons[f]
-	r.Step, r.Detail = step, detail
+	r.Step = step
+	r.Detail = detail
 	if c := &v.Checks[step-1]; r.Outcome.worseThan(c.Outcome) || (r.Outcome == c.Outcome && c.Code == "") {
-		c.Outcome, c.Code, c.Detail = r.Outcome, r.Code, detail
+		c.Outcome = r.Outcome
+		c.Code = r.Code
+		c.Detail = detail
 	}
 	v.Reasons = append(v.Reasons, r)
 }

@@ -83,7 +83,8 @@ func TestEvidenceAndTimes(t *testing.T) {
 	}
 	// A list that was searched without success is evidence too.
 	w.c.Anchor = "nobody"
-	got, want := w.judge().Reasons[0].Detail, "its signer is listed as police of 310000, which does not cover this credential"
+	got := w.judge().Reasons[0].Detail
+	want := "its signer is listed as police of 310000, which does not cover this credential"
 	if got != want {
 		t.Errorf("detail of an unknown anchor = %s, want %s", got, want)
 	}
@@ -176,7 +177,8 @@ func TestNeverPanics(t *testing.T) {
 func FuzzJudge(f *testing.F) {
 	w := newWorld(f)
 	w.carry(keys().leaf)
-	view, good := w.view(), *w.c
+	view := w.view()
+	good := *w.c
 	f.Add("310000", "ca", good.Type, police, good.KID, int64(issued), int64(now), good.Chain[0], good.Message, good.Signature, int64(now))
 	f.Add("", "", "", "", []byte{}, int64(0), int64(0), []byte{}, good.Message, good.Signature, int64(0))
 	f.Add("330000", "harbour", health, "x", []byte("12345678"), int64(-1), int64(1)<<62, good.Chain[0][:40], []byte{}, []byte{}, int64(-1)<<62)
@@ -207,7 +209,8 @@ func FuzzJudge(f *testing.F) {
 // TestCodes checks that every code is well-formed, and that every finding has its own messages.
 func TestCodes(t *testing.T) {
 	all := verdict.Table()
-	zhSeen, enSeen := map[string]bool{}, map[string]bool{}
+	zhSeen := map[string]bool{}
+	enSeen := map[string]bool{}
 	for _, reason := range all {
 		code := reason.Code
 		zh, en, ok := verdict.Message(code)
@@ -219,7 +222,8 @@ func TestCodes(t *testing.T) {
 		case strings.Trim(string(code), "abcdefghijklmnopqrstuvwxyz0123456789-") != "":
 			t.Errorf("code %q is not kebab-case", code)
 		}
-		zhSeen[reason.ZH], enSeen[reason.EN] = true, true
+		zhSeen[reason.ZH] = true
+		enSeen[reason.EN] = true
 	}
 	if len(slices.Compact(slices.Clone(all))) != len(all) || len(all) != len(maps.Collect(maps.All(zhSeen))) {
 		t.Errorf("Table() has %d findings with %d messages, want each once", len(all), len(zhSeen))

@@ -74,7 +74,9 @@ var keys = sync.OnceValue(func() *keyring {
 	key := func() *sm2sig.PrivateKey { return must(sm2sig.Generate(rand.Reader)) }
 	k := &keyring{rootKey: key(), caKey: key(), subCAKey: key(), foreignCAKey: key(), policeKey: key(), secondKey: key(), harbourKey: key(), leafKey: key()}
 	for i := range k.national {
-		k.national[i], k.listKey[i], k.headKey[i] = key(), key(), key()
+		k.national[i] = key()
+		k.listKey[i] = key()
+		k.headKey[i] = key()
 	}
 	parse := func(der []byte) *certs.Certificate { return must(certs.Parse(der)) }
 	ca := func(name string, pathLen int) certs.Template {
@@ -101,7 +103,8 @@ var keys = sync.OnceValue(func() *keyring {
 	k.deepLeaf = issue(leaf("deep leaf", police), k.leafKey, k.subCA, k.subCAKey)
 	k.foreignLeaf = issue(leaf("foreign leaf", police), k.leafKey, k.foreignCA, k.foreignCAKey)
 	short := leaf("short leaf", police)
-	short.NotBefore, short.NotAfter = issued-day, issued+day
+	short.NotBefore = issued - day
+	short.NotAfter = issued + day
 	k.shortLeaf = issue(short, k.leafKey, k.ca, k.caKey)
 	return k
 })

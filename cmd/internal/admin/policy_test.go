@@ -47,7 +47,8 @@ type sample struct {
 // samples returns what the formats' own encoders pass to a key, with the roles that may sign it.
 func samples() (all []sample) {
 	w := trusttest.NewWorld(trusttest.Config{})
-	p, now := w.Admit("310000"), w.Now()
+	p := w.Admit("310000")
+	now := w.Now()
 	w.NextNational(nil)
 	a := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"11100000000013338W011"}})
 	s := &spy{key: p.OperatorKey()}

@@ -19,7 +19,11 @@ func (c *collector) knownAnswers() {
 
 // algorithms lists each place that uses cryptography. TestOtherAlgorithmsAreDeclared notices a new use of another algorithm.
 func algorithms(cfg *config.Config) []Algorithm {
-	const none, tlcp, tls = "无", "TLCP：SM2、SM3、SM4-GCM/CBC", "TLS：ECDSA P-256 或 RSA、X25519、ML-KEM、AES 或 ChaCha20、SHA-2"
+	const (
+		none = "无"
+		tlcp = "TLCP：SM2、SM3、SM4-GCM/CBC"
+		tls  = "TLS：ECDSA P-256 或 RSA、X25519、ML-KEM、AES 或 ChaCha20、SHA-2"
+	)
 	either := func(place string, on bool, uses, otherwise string) Algorithm {
 		return Algorithm{Place: place, Uses: pick(on, uses, otherwise), SM: on}
 	}

@@ -94,7 +94,8 @@ func TestPlainNode(t *testing.T) {
 
 // The settings claim TLCP with client certificates, and the port does something else.
 func TestProbesDistrustSettings(t *testing.T) {
-	ca, subject := tlcpcerttest.New(t), tlcpcert.Subject{Name: "node"}
+	ca := tlcpcerttest.New(t)
+	subject := tlcpcert.Subject{Name: "node"}
 	pair := ca.Issue(t, subject)
 	l := listener{tlcp: &pair, mutual: true}
 	probe := func(name string, start func(*httptest.Server), want ...Result) {
@@ -174,7 +175,8 @@ func TestOtherAlgorithmsAreDeclared(t *testing.T) {
 		node/issuing/crls node/security/outbound node/tools/connector/source node/query/upstream trust/crypto/certs trust/crypto/digests trust/credential/sealcheck trust/crypto/sm2sig`)
 	slices.Sort(declared)
 	other := regexp.MustCompile(`"crypto/(aes|des|ecdh|ecdsa|ed25519|md5|rc4|rsa|sha\d+|tls)"|/noise"|/chacha20`)
-	root, found := os.DirFS("../../.."), map[string]bool{}
+	root := os.DirFS("../../..")
+	found := map[string]bool{}
 	for _, top := range []string{"cmd/internal/assess", "cmd/internal/admin", "consensus", "federation", "node", "trust"} {
 		fs.WalkDir(root, top, func(file string, _ fs.DirEntry, _ error) error {
 			if strings.HasSuffix(file, ".go") && !strings.Contains(file, "test") && other.Match(trusttest.Must(fs.ReadFile(root, file))) {

@@ -135,7 +135,8 @@ func (c *collector) tamperWithLog(log auditlog.Check) {
 		}
 		return err == nil && slices.ContainsFunc(r.Findings, func(f auditlog.Finding) bool { return f.Code == code })
 	}
-	changed, third := slices.Clone(text), len(lines[0])+len(lines[1])
+	changed := slices.Clone(text)
+	third := len(lines[0]) + len(lines[1])
 	changed[third-2] ^= 1
 	damages := map[auditlog.Code][]byte{
 		auditlog.LineRemoved:  slices.Concat(lines[0], text[third:]),
@@ -154,7 +155,8 @@ func (c *collector) storage() {
 	p := c.check("storage/headers", "状态和使用记录以 SM4-GCM 密文存储",
 		"hutong province key rotate storage; hutong node encrypt --from-plain")
 	survey, err := node.SurveyStorage(c.cfg)
-	plain, total := survey.State[cryptfs.Plain]+survey.Records[cryptfs.Plain], 0
+	plain := survey.State[cryptfs.Plain] + survey.Records[cryptfs.Plain]
+	total := 0
 	for _, census := range []cryptfs.KeyCounts{survey.State, survey.Records} {
 		for _, n := range census {
 			total += n

@@ -24,7 +24,8 @@ func (c *collector) keys() {
 		key := Key{File: filepath.Base(f.Path), Protection: f.Protection}
 		content, _ := keyfile.Read(f.Path)
 		if held, err := keyclient.ParseFile(content); err == nil {
-			key.ID, key.Role = held.ID, held.Role
+			key.ID = held.ID
+			key.Role = held.Role
 		} else {
 			outside = append(outside, key.File)
 		}
@@ -72,7 +73,8 @@ func (c *collector) register() {
 	for _, k := range r.Keys {
 		i := slices.IndexFunc(keys, func(own Key) bool { return own.ID == k.ID })
 		if i < 0 {
-			i, keys = len(keys), append(keys, Key{})
+			i = len(keys)
+			keys = append(keys, Key{})
 		}
 		keys[i] = Key{keys[i].File, keyfile.ByKeyServer, k.ID, k.Role, k.Origin.Made, k.Origin.Imported, k.Origin.Index, k.Uses, k.Failures, k.LastUsed, k.Destroyed}
 	}
@@ -102,7 +104,9 @@ func unnamed(place string, c *certs.Certificate) Certificate {
 func (c *collector) describe(place string, all []*certs.Certificate) {
 	for _, one := range all {
 		d := unnamed(place, one)
-		d.Subject, d.Issuer, d.Serial = one.SubjectText, one.IssuerText, one.SerialText
+		d.Subject = one.SubjectText
+		d.Issuer = one.IssuerText
+		d.Serial = one.SerialText
 		c.report.Certificates = append(c.report.Certificates, d)
 	}
 }
@@ -128,7 +132,8 @@ func (c *collector) certificates() {
 	slices.Sort(files)
 	for _, file := range slices.Compact(files) {
 		all, err := tlcpcert.Read(file)
-		name, foreign := filepath.Base(file), slices.ContainsFunc(all, func(one *certs.Certificate) bool { return one.SM2Key() == nil })
+		name := filepath.Base(file)
+		foreign := slices.ContainsFunc(all, func(one *certs.Certificate) bool { return one.SM2Key() == nil })
 		p := c.check("certificates/"+name, "证书 "+name+" 使用 SM2 且在有效期内", pick(foreign, enableTLCP, "hutong province key rotate certificates"))
 		if err != nil {
 			p.skipped(say(err))

@@ -41,7 +41,8 @@ type listener struct {
 
 // listenersOf returns the API first. It omits api.monitor, which cannot leave the machine.
 func listenersOf(cfg *config.Config) []listener {
-	api, f := cfg.API, cfg.Federation
+	api := cfg.API
+	f := cfg.Federation
 	all := []listener{
 		{"http/api", "接口", api.Listen, api.TLCP, api.RequireClientCertificate, len(api.TrustedProxies) > 0},
 		{"nodes/cluster", "集群", cmp.Or(cfg.Cluster.Listen, cfg.Self().Address), cfg.Cluster.TLCP, true, false},
@@ -191,7 +192,8 @@ func protocolOf(reply string) string {
 // outgoing reads the settings of the node's HTTP clients. It calls no other system.
 func (c *collector) outgoing() {
 	for i, s := range c.cfg.Stores {
-		setting, set := config.StoreTLCP(i), s.TLCP != nil
+		setting := config.StoreTLCP(i)
+		set := s.TLCP != nil
 		c.check("http/"+setting, "经 TLCP 访问证照库", "设置 "+setting).setting(set, "%s设置 %s", pick(set, "已", "未"), setting)
 	}
 }
@@ -228,7 +230,8 @@ func (c *collector) judgeCapture(p pending, groups []capture.Group) {
 		case g.Protocol == capture.Unknown:
 			unknown += g.Connections
 		case g.Protocol == capture.TLCP && strings.HasSuffix(labels[g.Suite], "_SM3"):
-			good, own = good+g.Connections, own+g.Own
+			good = good + g.Connections
+			own = own + g.Own
 		default:
 			ports = append(ports, g.Port)
 		}

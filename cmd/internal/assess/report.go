@@ -148,7 +148,8 @@ func (r *Report) link() {
 		topic, _, _ := strings.Cut(c.ID, "/")
 		for _, item := range r.Items {
 			if slices.Contains(item.topics, topic) {
-				c.Clauses, c.HighRisk = append(c.Clauses, item.Clause), c.HighRisk || (item.HighRisk && c.Result == Gap)
+				c.Clauses = append(c.Clauses, item.Clause)
+				c.HighRisk = c.HighRisk || (item.HighRisk && c.Result == Gap)
 			}
 		}
 	}

@@ -16,7 +16,8 @@ import (
 
 // WithNode adds --node and --token-file, and runs action with a client for that node. tokenKind appears in the help.
 func WithNode(c *cobra.Command, tokenKind string, action func(n *client.Client, token string, args []string) error) *cobra.Command {
-	address, tokenFile := NodeFlag(c), TokenFlag(c, tokenKind)
+	address := NodeFlag(c)
+	tokenFile := TokenFlag(c, tokenKind)
 	return Does(c, func(args []string) error {
 		token, err := ReadToken(*tokenFile)
 		if err != nil {

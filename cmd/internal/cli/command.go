@@ -50,7 +50,8 @@ func makeGroup(g *cobra.Command, commands []*cobra.Command) {
 	for _, c := range commands {
 		names = append(names, c.Name())
 	}
-	g.Args, g.Annotations = cobra.ArbitraryArgs, map[string]string{isGroup: "yes"}
+	g.Args = cobra.ArbitraryArgs
+	g.Annotations = map[string]string{isGroup: "yes"}
 	unknown := func(name string) error {
 		for _, g.SuggestionsMinimumDistance = range []int{1, 2} { // the nearest first
 			if meant := g.SuggestionsFor(name); len(meant) > 0 {

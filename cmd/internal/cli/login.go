@@ -31,7 +31,8 @@ type identity struct {
 // identity returns what applies without --token-file. In the environment and in the profile, a token wins over a certificate, unless the
 // command takes no token. The profile counts only if the command's nodes are its own.
 func (in *invocation) identity() identity {
-	c, p := in.c, cmp.Or(in.ownProfile(), new(profile.Profile))
+	c := in.c
+	p := cmp.Or(in.ownProfile(), new(profile.Profile))
 	id := identity{
 		login:    given(c, "login"),
 		audience: cmp.Or(given(c, "login-province"), string(p.Province)),
@@ -41,7 +42,8 @@ func (in *invocation) identity() identity {
 		id.token = os.Getenv(TokenVariable)
 	}
 	if id.token == "" && id.login == "" {
-		id.token, id.login = p.Token, p.Login
+		id.token = p.Token
+		id.login = p.Login
 		// The profile knows a mirror that --node names without the prefix, which would keep the token from it.
 		nodes, _ := Nodes(c)
 		if slices.ContainsFunc(nodes, func(a string) bool { return p.IsMirror(a) && !strings.HasPrefix(a, client.MirrorPrefix) }) {
@@ -49,7 +51,8 @@ func (in *invocation) identity() identity {
 		}
 	}
 	if c.Annotations[onlyLogin] != "" {
-		id.token, id.login = "", cmp.Or(id.login, p.Login)
+		id.token = ""
+		id.login = cmp.Or(id.login, p.Login)
 	}
 	return id
 }

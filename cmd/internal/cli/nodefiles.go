@@ -91,7 +91,8 @@ func WithNodeData(c *cobra.Command, unlock func(*cobra.Command, *config.Config) 
 // StorageKeysFlags adds --config and --dir, and returns a function that opens the storage keys: those of --config, or else those of the
 // key directory, or else those of the node that ConfigFile finds. The keys are nil if there are none.
 func StorageKeysFlags(c *cobra.Command) func() (*atrest.Keys, error) {
-	file, dir := ConfigFlag(c), DirFlag(c, "the province's key directory, for its storage keys")
+	file := ConfigFlag(c)
+	dir := DirFlag(c, "the province's key directory, for its storage keys")
 	c.MarkFlagsMutuallyExclusive("config", "dir")
 	return func() (*atrest.Keys, error) {
 		if own, _ := config.StorageKey.Find(filepath.Join(*dir, "keys")); *file == "" && own != nil {

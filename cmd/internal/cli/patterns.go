@@ -19,7 +19,8 @@ func StartFlags(c *cobra.Command) func() (string, error) {
 
 // Start returns the start that the StartFlags of c give.
 func Start(c *cobra.Command) (string, error) {
-	start, none := c.Flag("start").Value.String(), c.Flag("no-start").Value.String() == "true"
+	start := c.Flag("start").Value.String()
+	none := c.Flag("no-start").Value.String() == "true"
 	switch {
 	case none && c.Flags().Changed("start"):
 		return "", errors.New("--start and --no-start contradict each other; give --no-start only if the codes have no fixed beginning")

@@ -22,7 +22,8 @@ func PrintPreview(w i18n.Printer, p *signing.Preview) {
 	} else {
 		w.Printf("%s\n", title)
 	}
-	dangerous, shortened := 0, false
+	dangerous := 0
+	shortened := false
 	for _, s := range p.Summary {
 		if s.Dangerous > 0 {
 			Hanging(w, 0, "! %s", s.Heading)
@@ -32,7 +33,8 @@ func PrintPreview(w i18n.Printer, p *signing.Preview) {
 		for _, line := range s.Lines {
 			Hanging(w, 2, "%s", line)
 		}
-		dangerous, shortened = dangerous+s.Dangerous, shortened || s.Shortened
+		dangerous = dangerous + s.Dangerous
+		shortened = shortened || s.Shortened
 	}
 	for _, line := range p.Warnings {
 		Hanging(w, 0, "! %s", line)
@@ -61,7 +63,8 @@ func (f *SignFlags) page(c *cobra.Command, print func(i18n.Printer)) error {
 
 // inScreens prints text, and waits for Enter between screens of height lines. It does not wait if they are too small for that.
 func inScreens(c *cobra.Command, w i18n.Printer, text string, height int) error {
-	lines, keys := slices.Collect(strings.Lines(text)), bufio.NewReader(c.InOrStdin())
+	lines := slices.Collect(strings.Lines(text))
+	keys := bufio.NewReader(c.InOrStdin())
 	for room := height - 2; room > 0 && len(lines) > room; { // the questions need two lines
 		w.Printf("%s", strings.Join(lines[:room], ""))
 		lines = lines[room:]

@@ -24,7 +24,8 @@ import (
 
 // A province's first list, with 200 authorities under two CAs, fits on a screen.
 func TestFirstListFitsAScreen(t *testing.T) {
-	dir, now := t.TempDir(), Now()
+	dir := t.TempDir()
+	now := Now()
 	protector := keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
 	c := trusttest.Must(coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{Operator: "国家政务服务平台"}, now))
 	nodes := trusttest.Must(province.Layout([]string{"127.0.0.1"}, 7100, 3))
@@ -35,13 +36,16 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	}
 	trusttest.Must(p.ImportNational(trusttest.Must(c.ToPublish()).Raw))
 
-	root, key := trusttest.NewWorld(trusttest.Config{}).Root, trusttest.NewKey().Public()
+	root := trusttest.NewWorld(trusttest.Config{}).Root
+	key := trusttest.NewKey().Public()
 	p.National.Roots = append(p.National.Roots, root.Certificate)
 	add := func(id string, n int, role list.Role, c *certs.Certificate) *list.Anchor {
 		a := trusttest.Anchor(id, trusttest.AuthorityCode("310000", n), c)
-		a.Roles, a.CredentialTypes = []list.Role{role}, nil
+		a.Roles = []list.Role{role}
+		a.CredentialTypes = nil
 		if role != list.RoleIssuer {
-			a.Formats, a.StatusCoverage = nil, list.Coverage{Kind: list.CoverageNone}
+			a.Formats = nil
+			a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 		}
 		p.List.Draft.Anchors = append(p.List.Draft.Anchors, a)
 		return &p.List.Draft.Anchors[len(p.List.Draft.Anchors)-1]
@@ -49,7 +53,9 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	cas := []*trusttest.CA{root.Subordinate("上海市数字证书认证中心"), root.Subordinate("北京数字认证")}
 	for i := range 200 {
 		a := add(fmt.Sprintf("a-%03d", i), i, list.RoleIssuer, cas[i%2].Certify(certs.Template{CommonName: fmt.Sprint("第", i, "局")}, key))
-		a.CredentialTypes, a.StatusSigner, a.StatusCoverage.Interval = []string{fmt.Sprint("type-", i%40)}, list.SignerOperator, 600
+		a.CredentialTypes = []string{fmt.Sprint("type-", i%40)}
+		a.StatusSigner = list.SignerOperator
+		a.StatusCoverage.Interval = 600
 	}
 	add("ca-1", 900, list.RoleCA, cas[0].Certificate)
 	add("ca-2", 900, list.RoleCA, cas[1].Certificate)

@@ -54,7 +54,8 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 			show(c, args)
 		}
 	})
-	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SilenceErrors = true
+	root.SilenceUsage = true
 	flags := root.PersistentFlags()
 	output := flags.StringP("output", "o", "table", "table or json (one object on standard output)")
 	flags.String("passphrase-file", "", "file with the passphrase of the keys (default: $"+keyfile.PassphraseVariable+", or a prompt)")

@@ -27,7 +27,8 @@ func usageError(c *cobra.Command, err error) error {
 	if err == nil {
 		return nil
 	}
-	help, syntax := c.CommandPath()+" --help", strings.TrimSuffix(c.UseLine(), " [flags]")
+	help := c.CommandPath() + " --help"
+	syntax := strings.TrimSuffix(c.UseLine(), " [flags]")
 	if e, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		return unknownFlag(c, e)
 	}
@@ -68,7 +69,8 @@ func flagList(text string) string {
 
 // unknownFlag names the flags of c that begin with what was typed, or with which it begins.
 func unknownFlag(c *cobra.Command, e *pflag.NotExistError) error {
-	name, typed := e.GetSpecifiedName(), "--"+e.GetSpecifiedName()
+	name := e.GetSpecifiedName()
+	typed := "--" + e.GetSpecifiedName()
 	if e.GetSpecifiedShortnames() != "" { // such as -node for --node
 		name, _, _ = strings.Cut(e.GetSpecifiedShortnames(), "=")
 		typed = "-" + e.GetSpecifiedName()

@@ -47,7 +47,8 @@ func wrap(s string, width int) []string {
 
 // breakAt returns where the first line of s ends, in bytes.
 func breakAt(s string, width int) int {
-	used, best := 0, 0
+	used := 0
+	best := 0
 	wideBefore := false
 	for i, r := range s {
 		w := runeWidth(r)
@@ -60,7 +61,8 @@ func breakAt(s string, width int) int {
 			}
 			return i
 		}
-		used, wideBefore = used+w, w == 2
+		used = used + w
+		wideBefore = w == 2
 	}
 	return len(s)
 }

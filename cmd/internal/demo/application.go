@@ -16,7 +16,8 @@ import (
 // applied shows a sealed PDF that is attached to an application in another province, before and after its issuer states a status.
 func (s *story) applied(ctx context.Context) error {
 	s.heading("A PDF arrives with an application")
-	from, at := s.visit.home, s.visit.away
+	from := s.visit.home
+	at := s.visit.away
 	const serial = "第 0001 号"
 	var signedRange []byte
 	file, err := pdfbuild.New(pdfbuild.Page{Lines: []string{from.kind + "（演示）", serial, holder}}).Seal(pdfbuild.Signature{
@@ -39,7 +40,8 @@ func (s *story) applied(ctx context.Context) error {
 		return err
 	}
 	state := func(step phrase.Text, kind, status string, expected expect) error {
-		a, events := from.sealer, []api.Event{{Kind: kind, File: sm3.Sum(signedRange), Status: status}}
+		a := from.sealer
+		events := []api.Event{{Kind: kind, File: sm3.Sum(signedRange), Status: status}}
 		return s.spread(ctx, step, p, expected, func() error {
 			_, err := from.counter(ctx).PushEvents(a.signing(ctx), a.token, api.Events{Authority: a.Request.Authority, Events: events})
 			return err

@@ -38,7 +38,9 @@ func isolated(t *testing.T) bool {
 	}
 	cmd := exec.Command("unshare", "--map-root-user", "--net", "sh", "-c", `ip link set lo up && exec "$@"`, "sh",
 		os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$", "-capture.keep="+*keepCaptures)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), variable+"=1", "HUTONG_BINARY="+tier.Program(t)), os.Stdout, os.Stderr
+	cmd.Env = append(os.Environ(), variable+"=1", "HUTONG_BINARY="+tier.Program(t))
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +53,8 @@ func capture(t *testing.T, file string, action func()) {
 	defer out.Close()
 	var log bytes.Buffer
 	cmd := exec.Command("dumpcap", "-q", "-i", "lo", "-B", "128", "-w", "-")
-	cmd.Stdout, cmd.Stderr = out, &log
+	cmd.Stdout = out
+	cmd.Stderr = &log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +112,10 @@ func readStreams(t *testing.T, file string) map[string]*stream {
 		if all[f[0]] == nil {
 			all[f[0]] = &stream{sent: map[string][]byte{}, versions: map[string]bool{}}
 		}
-		s, port, offset, payload := all[f[0]], f[1], must(strconv.Atoi(f[2]))-1, must(hex.DecodeString(f[3]))
+		s := all[f[0]]
+		port := f[1]
+		offset := must(strconv.Atoi(f[2])) - 1
+		payload := must(hex.DecodeString(f[3]))
 		s.sent[port] = append(s.sent[port], make([]byte, max(0, offset+len(payload)-len(s.sent[port])))...)
 		copy(s.sent[port][offset:], payload)
 		for version := range strings.FieldsFuncSeq(f[4], func(r rune) bool { return r == ',' }) {
@@ -124,7 +130,11 @@ func readStreams(t *testing.T, file string) map[string]*stream {
 
 // checkTLCP also walks the records, because tshark skips bytes that it cannot decode. A stopped process may cut off the last record.
 func (s *stream) checkTLCP() error {
-	const header, changeCipherSpec, applicationData = 5, 20, 23
+	const (
+		header           = 5
+		changeCipherSpec = 20
+		applicationData  = 23
+	)
 	if len(s.versions) != 1 || !s.versions["0x0101"] {
 		return fmt.Errorf("record versions = %v, want only 0x0101", s.versions)
 	}

@@ -152,7 +152,10 @@ func (r *recording) checkConnections(t *testing.T) {
 	for _, kind := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%4d streams: %s", counts[kind], kind)
 	}
-	const gcm, cbc = " ECC_SM4_GCM_SM3", " ECC_SM4_CBC_SM3"
+	const (
+		gcm = " ECC_SM4_GCM_SM3"
+		cbc = " ECC_SM4_CBC_SM3"
+	)
 	for _, kind := range []string{"cluster" + gcm, "federation" + gcm, "api" + gcm, "store" + gcm, "console" + cbc} {
 		if counts[kind] == 0 {
 			t.Errorf("no stream is %s", kind)

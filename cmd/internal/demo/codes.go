@@ -10,7 +10,10 @@ import (
 )
 
 // The shapes of the story's live codes are made up. 浙江 uses the bare one too.
-var appCode, bareCode = liveCode("app", "演示码", "https://app.gd.example/"), liveCode("bare", "演示证照码", "")
+var (
+	appCode  = liveCode("app", "演示码", "https://app.gd.example/")
+	bareCode = liveCode("bare", "演示证照码", "")
+)
 
 func liveCode(id, name, start string) pattern.Pattern {
 	n := len(start) + licencestore.CodeDigits
@@ -31,7 +34,8 @@ func (w *world) patternsOf(m *member) []pattern.Pattern {
 // scanned follows the citizen's live codes from the counter in 上海 to 广东.
 func (s *story) scanned(ctx context.Context) error {
 	s.heading("The holder shows the code of Guangdong's own app")
-	v, t := &s.visit, visitStory{sequence: sequence{story: s}}
+	v := &s.visit
+	t := visitStory{sequence: sequence{story: s}}
 	q := t.show(ctx, appCode, v.kept)
 	t.scan(ctx, phrase.New("scanned, not signed in"), "", q, expect{"indeterminate", "code-needs-home"})
 	t.scan(ctx, phrase.New("scanned by the clerk"), v.clerk.token, q, expect{"valid", "home-confirmed"})

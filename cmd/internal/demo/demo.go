@@ -188,7 +188,9 @@ func (s *story) printNodes() {
 			case s.form == JSON:
 				a := Address{Line: Line{Step: phrase.Word("serving"), At: string(m.Code)}, URL: n.Client.Base()}
 				if s.gm != nil {
-					a.Config, a.Dir, a.Env = n.ConfigFile, m.Dir(), m.operatorEnv(n)
+					a.Config = n.ConfigFile
+					a.Dir = m.Dir()
+					a.Env = m.operatorEnv(n)
 				}
 				_ = json.NewEncoder(s.out.Out).Encode(a)
 			default:

@@ -21,7 +21,8 @@ import (
 // documents verifies a photo and an OFD file in another province.
 func (s *story) documents(ctx context.Context) error {
 	s.heading("A photo and a sealed document")
-	from, at := s.members[0], s.members[1]
+	from := s.members[0]
+	at := s.members[1]
 	photo, err := photograph(s.valid[from].text)
 	if err != nil {
 		return err

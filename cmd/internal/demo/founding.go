@@ -22,7 +22,10 @@ import (
 )
 
 // Validity of the lists.
-const nationalDays, listDays = 30, 7
+const (
+	nationalDays = 30
+	listDays     = 7
+)
 
 // found admits the provinces, starts the nodes, publishes all lists and waits until every node knows every province.
 func (s *story) found(ctx context.Context) (err error) {
@@ -100,7 +103,8 @@ func (w *world) configure(ctx context.Context, m *member) error {
 	}
 	err := m.InstallNodes(m.cluster.Nodes)
 	for _, n := range m.cluster.Nodes {
-		n.Config.Cluster.RaftHeartbeat, n.Config.Federation.Exchange = config.Duration(raftHeartbeat), config.Duration(exchange)
+		n.Config.Cluster.RaftHeartbeat = config.Duration(raftHeartbeat)
+		n.Config.Federation.Exchange = config.Duration(exchange)
 		if n.Binary != "" { // Each process would test and build its SM2 tables, which pays only after thousands of verdicts. SelfTest keeps them.
 			n.Config.Verify.TablesMiB = new(0)
 		}
@@ -134,7 +138,8 @@ func (w *world) launch(ctx context.Context) error {
 
 // publishFirstList grants the authorities of m. The sealed documents of 上海 have no status log, which their verdicts report.
 func (w *world) publishFirstList(ctx context.Context, m *member) error {
-	types, sealed := []string{m.typeCode}, []string{ofd.Format, pdf.Format}
+	types := []string{m.typeCode}
+	sealed := []string{ofd.Format, pdf.Format}
 	grants := map[*issuer]province.AnchorGrant{m.authority: {Types: types, Formats: []string{qrcode.FormatHT1}}}
 	if m.sealer != nil {
 		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Coverage: list.CoverageNone}

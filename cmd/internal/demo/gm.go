@@ -137,11 +137,13 @@ func (g *gm) protect(ctx context.Context, m *member, shared *config.Config, own 
 	shared.API.MachineTokensOnly = true
 	for i := range shared.Stores {
 		s := &shared.Stores[i]
-		s.Address, s.UseTLCP = strings.Replace(s.Address, "http:", "https:", 1), true
+		s.Address = strings.Replace(s.Address, "http:", "https:", 1)
+		s.UseTLCP = true
 	}
 	for i, n := range m.cluster.Nodes {
 		id := m.Nodes[i].ID
-		n.TLCP, n.Env = counter.ClientConfig(), nil
+		n.TLCP = counter.ClientConfig()
+		n.Env = nil
 		if own[id], err = g.protectNode(ctx, m, id); err != nil {
 			return err
 		}

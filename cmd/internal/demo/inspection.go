@@ -184,11 +184,13 @@ func flipBit(b []byte) []byte {
 
 // largest returns the largest file that matches pattern. If none has content, it returns the pattern, which then fails to open.
 func largest(pattern string) string {
-	found, size := pattern, int64(0)
+	found := pattern
+	size := int64(0)
 	files, _ := filepath.Glob(pattern)
 	for _, file := range files {
 		if info, err := os.Stat(file); err == nil && info.Size() > size {
-			found, size = file, info.Size()
+			found = file
+			size = info.Size()
 		}
 	}
 	return found

@@ -17,12 +17,16 @@ import (
 )
 
 // The demo's mirror stands in 浦东新区, a district of 上海.
-const mirrorName, mirrorRegion = "pudong", "310115"
+const (
+	mirrorName   = "pudong"
+	mirrorRegion = "310115"
+)
 
 // mirrored starts a mirror, and shows that a revocation in another province counts there.
 func (s *story) mirrored(ctx context.Context) error {
 	s.heading("A mirror without a key")
-	home, from := s.members[0], s.members[2]
+	home := s.members[0]
+	from := s.members[2]
 	start := time.Now()
 	if err := s.startMirror(ctx, home); err != nil {
 		return fmt.Errorf("starting the mirror: %w", err)

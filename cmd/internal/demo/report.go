@@ -88,7 +88,8 @@ func (r *report) add(l Line) {
 	} else if l.Expected != "" {
 		mark = "✓"
 	}
-	step, reason := r.out.Sprintf("%s", l.Step), l.Reason
+	step := r.out.Sprintf("%s", l.Step)
+	reason := l.Reason
 	if reason == altered { // the only reason that is no code
 		reason = r.out.Text(reason)
 	}

@@ -48,15 +48,18 @@ func (v *visit) issuers() []*issuer { return []*issuer{v.home.sealer, v.police} 
 // createVisit creates the authorities, the tokens and the empty store.
 func (w *world) createVisit() (err error) {
 	v := &w.visit
-	v.home, v.away = w.members[2], w.members[0]
+	v.home = w.members[2]
+	v.away = w.members[0]
 	if v.police, err = w.createIssuer(v.home, 3, "police", "示例市公安局"); err != nil {
 		return err
 	}
 	var sealers []string
 	for _, a := range v.issuers() {
-		id, r := a.ID+"-copies", a.Request
+		id := a.ID + "-copies"
+		r := a.Request
 		dir := filepath.Join(v.home.Dir(), id)
-		a.copyMaker, sealers = new(issuer), append(sealers, "--issuer", dir)
+		a.copyMaker = new(issuer)
+		sealers = append(sealers, "--issuer", dir)
 		a.copyMaker.Authority, err = authority.Create(dir, v.home.users.protector, v.home.Code, r.Authority, r.Name, id)
 		if err != nil {
 			return err
@@ -77,7 +80,8 @@ func (w *world) createVisit() (err error) {
 	if err != nil {
 		return err
 	}
-	v.storeDir, v.storeAddress = filepath.Join(v.home.Dir(), "store"), fmt.Sprint("127.0.0.1:", ports[0])
+	v.storeDir = filepath.Join(v.home.Dir(), "store")
+	v.storeAddress = fmt.Sprint("127.0.0.1:", ports[0])
 	node := v.home.cluster.Nodes[0]
 	v.store = localnet.Node{
 		Name:       "store",
@@ -153,7 +157,8 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
-		*l.identifier, v.titles[identifier.Canonical(added.Identifier())] = added.Identifier(), l.title
+		*l.identifier = added.Identifier()
+		v.titles[identifier.Canonical(added.Identifier())] = l.title
 	}
 	return s.awaitSubjectKey(ctx, v.home, string(file))
 }

@@ -51,7 +51,8 @@ type story struct {
 
 // issue issues a credential of m. Unset claims get defaults.
 func (s *story) issue(m *member, c authority.Claims) (issued, error) {
-	c.Type, c.Issued = cmp.Or(c.Type, m.typeCode), cmp.Or(c.Issued, now())
+	c.Type = cmp.Or(c.Type, m.typeCode)
+	c.Issued = cmp.Or(c.Issued, now())
 	c.Expires = cmp.Or(c.Expires, c.Issued.Add(10*year))
 	c.Face = []credential.Claim{{Name: "证照名称", Value: m.kind}, {Name: "持证主体", Value: holder}}
 	text, handle, err := m.authority.Issue(c)
@@ -81,7 +82,8 @@ func (s *story) verify(ctx context.Context, step phrase.Text, from *member, q ve
 }
 
 func (l *Line) setVerdict(v *verdict.Verdict) {
-	l.Verdict, l.Reason = string(v.Result), ""
+	l.Verdict = string(v.Result)
+	l.Reason = ""
 	if len(v.Reasons) > 0 {
 		l.Reason = string(v.Reasons[0].Code)
 	}
@@ -109,7 +111,9 @@ func (s *story) judgedEverywhere(ctx context.Context) error {
 // rejected shows three invalid credentials.
 func (s *story) rejected(ctx context.Context) error {
 	s.heading("Credentials that must not pass")
-	shanghai, zhejiang, guangdong := s.members[0], s.members[1], s.members[2]
+	shanghai := s.members[0]
+	zhejiang := s.members[1]
+	guangdong := s.members[2]
 	wrongType, err := s.issue(guangdong, authority.Claims{Type: typeIdentity})
 	if err != nil {
 		return err
@@ -195,7 +199,9 @@ func (s *story) await(ctx context.Context, p issued, at *member, expected expect
 
 // poll is await for any node or mirror. It completes line.
 func (s *story) poll(ctx context.Context, p issued, counter *client.Client, line Line, expected expect) (Line, error) {
-	line.From, line.Expected, line.ExpectedReason = string(p.from.Code), expected.verdict, expected.reason
+	line.From = string(p.from.Code)
+	line.Expected = expected.verdict
+	line.ExpectedReason = expected.reason
 	err := s.retry(ctx, "the verdict at "+line.At, spreadWithin, func(ctx context.Context) error {
 		v, err := counter.Verify(ctx, verdict.Request{Credential: p.text})
 		if err != nil {
@@ -264,7 +270,8 @@ func (s *story) suspendedAndReinstated(ctx context.Context) error {
 // leaderKilled kills a leader. Verification continues during the election, and a revocation propagates afterwards.
 func (s *story) leaderKilled(ctx context.Context) error {
 	s.heading("A leader is killed")
-	m, other := s.members[1], s.members[0]
+	m := s.members[1]
+	other := s.members[0]
 	leader, err := m.cluster.WaitLeader(ctx)
 	if err != nil {
 		return err
@@ -295,7 +302,8 @@ func (s *story) others(m *member) []*member {
 // issuerWithdrawn withdraws an issuer. Its earlier credentials stay valid, and later ones are invalid.
 func (s *story) issuerWithdrawn(ctx context.Context) error {
 	s.heading("An issuer is withdrawn")
-	m, at := s.members[2], s.members[0]
+	m := s.members[2]
+	at := s.members[0]
 	// Signed times are whole seconds. Wait for the next one, so that the withdrawal is later than the earlier credential.
 	if err := delay.Sleep(ctx, time.Until((now() + 1).Std())); err != nil {
 		return err
@@ -319,7 +327,8 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	line.Step, line.MS = phrase.New("  issued after → %s", at.short), ms(time.Since(published))
+	line.Step = phrase.New("  issued after → %s", at.short)
+	line.MS = ms(time.Since(published))
 	s.delayed(line)
 	return s.judge(ctx, phrase.New("  issued before → %s", at.short), s.valid[m], at, expect{"valid", "signer-ended-later"})
 }

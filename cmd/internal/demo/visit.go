@@ -31,7 +31,8 @@ type visitStory struct {
 // visited follows a citizen from 广东 to a counter in 上海. 浙江 later judges the archived copies.
 func (s *story) visited(ctx context.Context) error {
 	s.heading("A citizen from Guangdong at a counter in Shanghai")
-	v, t := &s.visit, visitStory{sequence: sequence{story: s}}
+	v := &s.visit
+	t := visitStory{sequence: sequence{story: s}}
 	t.step(phrase.New("Guangdong's licence store runs"), v.home, expect{}, func() (expect, error) {
 		if err := s.fillStore(ctx); err != nil {
 			return expect{}, err

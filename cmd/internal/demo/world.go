@@ -91,7 +91,8 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 	for _, c := range cast {
 		cluster := &localnet.Cluster{Province: c.code, Dir: filepath.Join(dir, string(c.code))}
 		m := &member{cluster: cluster, short: phrase.Word(c.short), title: phrase.Word(c.title), kind: c.kind, typeCode: c.typeCode}
-		w.members, w.Clusters = append(w.members, m), append(w.Clusters, cluster)
+		w.members = append(w.members, m)
+		w.Clusters = append(w.Clusters, cluster)
 		if m.own, err = w.newVault(ctx, dir, string(c.code)); err != nil {
 			return err
 		}
@@ -145,7 +146,8 @@ func now() trust.Time { return trust.TimeOf(time.Now()) }
 
 // send sends one event of m's authority to m's cluster.
 func (m *member) send(ctx context.Context, e statuslog.Event) error {
-	counter, a := m.counter(ctx), m.authority
+	counter := m.counter(ctx)
+	a := m.authority
 	if m.operated {
 		events := []api.Event{{Subject: &e.Subject, Status: e.Status.String(), Effective: &e.Effective}}
 		_, err := counter.PushEvents(a.signing(ctx), a.token, api.Events{Authority: a.Request.Authority, Events: events})

@@ -52,7 +52,8 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 	}
 
 	var mu sync.Mutex
-	samples, done := make([]sample, len(files)), 0
+	samples := make([]sample, len(files))
+	done := 0
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(runtime.GOMAXPROCS(0))
 	for i, file := range files {
@@ -111,7 +112,8 @@ func findFiles(paths []string) (files []string, _ error) {
 			}
 			info, err := os.Stat(path)
 			if path = filepath.Clean(path); err == nil && info.Mode().IsRegular() && !seen[path] {
-				seen[path], files = true, append(files, path)
+				seen[path] = true
+				files = append(files, path)
 			}
 			return err
 		})

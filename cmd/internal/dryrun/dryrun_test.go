@@ -39,7 +39,8 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	w := &world{t: t, World: trusttest.NewWorld(trusttest.Config{Time: ofdtest.Now}), dir: t.TempDir()}
-	w.home, w.other = w.Admit("310000"), w.Admit("330000")
+	w.home = w.Admit("310000")
+	w.other = w.Admit("330000")
 	w.home.CA = w.Root.Subordinate("CA")
 	w.home.NewAnchors = append(w.home.NewAnchors, w.anchor("ca", list.RoleCA, w.home.CA.Certificate))
 	for _, id := range []string{"police", "trade"} {
@@ -53,9 +54,11 @@ func newWorld(t *testing.T) *world {
 
 func (w *world) anchor(id string, role list.Role, c *certs.Certificate) list.Anchor {
 	a := trusttest.Anchor(id, trusttest.AuthorityCode("310000", 77), c)
-	a.Roles, a.CredentialTypes = []list.Role{role}, nil
+	a.Roles = []list.Role{role}
+	a.CredentialTypes = nil
 	if role != list.RoleIssuer {
-		a.Formats, a.StatusCoverage = nil, list.Coverage{Kind: list.CoverageNone}
+		a.Formats = nil
+		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}
 	return a
 }
@@ -171,11 +174,15 @@ func TestRejectedAnchor(t *testing.T) {
 
 func TestSealedLicence(t *testing.T) {
 	w := newWorld(t)
-	ca, authority := ofdtest.Holder{Certificate: w.home.CA.Certificate, Key: w.home.CA.Key}, trusttest.AuthorityCode("310000", 77)
+	ca := ofdtest.Holder{Certificate: w.home.CA.Certificate, Key: w.home.CA.Key}
+	authority := trusttest.AuthorityCode("310000", 77)
 	issue := func(name string, usage ...string) ofdtest.Holder {
 		return ca.Issue(t, certs.Template{CommonName: name, NotBefore: ofdtest.Now - 9000, NotAfter: ofdtest.End, ExtendedKeyUsage: usage})
 	}
-	signer, maker, stamper, at := issue("signer"), issue("maker"), issue("stamper", certs.TimeStamping), ofdtest.Now-3600
+	signer := issue("signer")
+	maker := issue("maker")
+	stamper := issue("stamper", certs.TimeStamping)
+	at := ofdtest.Now - 3600
 	seal := ofdtest.Seal{Version: 4, Created: at, From: at, Until: ofdtest.End, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}}
 	id := trusttest.Must(identifier.NewLicence(licence, authority, number, 1)).Text()
 	w.sample("licence.ofd", string(ofdtest.Document("ZZBS", id, "持证主体", holder).Sign(t, ofdtest.Signing{Value: ofdtest.Value{
@@ -186,19 +193,24 @@ func TestSealedLicence(t *testing.T) {
 		Stamp:  &ofdtest.Stamp{By: stamper, Time: at},
 	}}).Zip(t)))
 	issuer := w.anchor("signer", list.RoleIssuer, signer.Certificate)
-	issuer.CredentialTypes, issuer.Formats = []string{licence}, []string{ofd.Format}
+	issuer.CredentialTypes = []string{licence}
+	issuer.Formats = []string{ofd.Format}
 	helpers := []list.Anchor{
 		w.anchor("maker", list.RoleSealMaker, maker.Certificate), w.anchor("stamper", list.RoleTimeStamp, stamper.Certificate),
 		w.anchor("other-maker", list.RoleSealMaker, issue("other").Certificate),
 	}
 	unchanged := []string{"still-passes passes [] police 1 police/1.txt", "still-passes passes [] trade 1 trade/1.txt"}
 
-	r := w.try(func(l *list.List) { l.Anchors, l.SubjectKeyDigest = append(l.Anchors, issuer), trust.Digest{} })
+	r := w.try(func(l *list.List) {
+		l.Anchors = append(l.Anchors, issuer)
+		l.SubjectKeyDigest = trust.Digest{}
+	})
 	w.want(r, append([]string{"still-not-passing indeterminate [seal-undecided subject-key-missing] signer 1 licence.ofd"}, unchanged...)...)
 	text := string(trusttest.Must(strictjson.Marshal(r)))
 
 	r = w.try(func(l *list.List) {
-		l.Anchors, l.SubjectKeyDigest = append(append(l.Anchors, issuer), helpers...), trust.Digest{1}
+		l.Anchors = append(append(l.Anchors, issuer), helpers...)
+		l.SubjectKeyDigest = trust.Digest{1}
 	})
 	w.want(r, append([]string{"starts-passing passes [issuer-not-enrolled] signer 1 licence.ofd"}, unchanged...)...)
 	if !slices.Equal(r.Untried, []string{"other-maker"}) {

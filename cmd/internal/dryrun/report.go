@@ -109,9 +109,12 @@ func report(cfg Config, inForce, draft *supposition, samples []sample) *Report {
 	r.National = NationalName{cfg.National.Sequence, cfg.National.Issued}
 	var before, after []finding
 	for _, s := range samples {
-		before, after = append(before, s.before), append(after, s.after)
+		before = append(before, s.before)
+		after = append(after, s.after)
 	}
-	used, was, rejected := map[string]bool{}, map[string]string{}, map[string]bool{}
+	used := map[string]bool{}
+	was := map[string]string{}
+	rejected := map[string]bool{}
 	draft.exercise(used, after)
 	if inForce != nil {
 		r.InForce = &ListName{cfg.InForce.Number, cfg.InForce.Digest}
@@ -124,7 +127,8 @@ func report(cfg Config, inForce, draft *supposition, samples []sample) *Report {
 		}
 	}
 	for _, a := range draft.list.Refused {
-		r.Rejected, used[a.ID] = append(r.Rejected, Rejected{a, rejected[a.ID]}), true
+		r.Rejected = append(r.Rejected, Rejected{a, rejected[a.ID]})
+		used[a.ID] = true
 	}
 	for _, a := range cfg.Draft.Anchors {
 		if !used[a.ID] && was[a.ID] != encoded(a) {
@@ -141,13 +145,15 @@ func encoded(a list.Anchor) string {
 
 func groups(samples []sample) []Group {
 	var all []Group
-	at, sizes := map[string]int{}, map[string]int{}
+	at := map[string]int{}
+	sizes := map[string]int{}
 	alike := func(g Group) string { return fmt.Sprint(g.Change, g.Before, g.After, g.Reasons) }
 	for _, s := range samples {
 		first := s.group()
 		key := fmt.Sprint(alike(first), " ", first.Authority, " ", first.Anchor)
 		if _, ok := at[key]; !ok {
-			at[key], all = len(all), append(all, first)
+			at[key] = len(all)
+			all = append(all, first)
 		}
 		all[at[key]].add(s.after)
 		sizes[alike(first)]++
@@ -178,9 +184,11 @@ func (s sample) group() Group {
 	case g.Before == Passes:
 		g.Change = StopsPassing
 	case g.After == Passes:
-		g.Change, g.Reasons = StartsPassing, s.before.reasons
+		g.Change = StartsPassing
+		g.Reasons = s.before.reasons
 	case g.After == Unread || g.After == Foreign:
-		g.Change, g.Before = NotJudged, ""
+		g.Change = NotJudged
+		g.Before = ""
 	default:
 		g.Change = StillNot
 	}

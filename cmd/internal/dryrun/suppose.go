@@ -39,9 +39,11 @@ func suppose(n *national.Document, d *list.Document, now trust.Time) *suppositio
 		if entry.Code == d.Province {
 			own = *d
 		}
-		own.NextUpdate, own.Anchors = now, slices.Clone(own.Anchors)
+		own.NextUpdate = now
+		own.Anchors = slices.Clone(own.Anchors)
 		for i := range own.Anchors { // issuer heartbeats and CRLs are supposed to arrive
-			own.Anchors[i].StatusCoverage.Interval, own.Anchors[i].CRLs = 0, nil
+			own.Anchors[i].StatusCoverage.Interval = 0
+			own.Anchors[i].CRLs = nil
 		}
 		evaluated := list.Evaluate(&own, entry, fresh.Roots)
 		if entry.Code == d.Province {
@@ -95,9 +97,12 @@ func (s *supposition) judge(ctx context.Context, file, content string) (f findin
 		c.Sealed = watchedSeals{c.Sealed, &f.helpers}
 	}
 	v := verdict.Judge(s.view, noEvents{}, c, in)
-	f.format, f.issued = c.Format, c.Issued
+	f.format = c.Format
+	f.issued = c.Issued
 	if v.Issuer != nil {
-		f.anchor, f.authority, f.kind = v.Issuer.Anchor, v.Issuer.Authority, c.Type
+		f.anchor = v.Issuer.Anchor
+		f.authority = v.Issuer.Authority
+		f.kind = c.Type
 	} else if _, err := identifier.ParseUSCC(c.Authority); err == nil {
 		f.authority = c.Authority
 	}
@@ -164,7 +169,8 @@ func (w watchedSeals) CheckSeals(t credential.SealTrust) []credential.SealFindin
 	if t.KeyStatus == nil { // no anchor covers the issuer
 		return w.Sealed.CheckSeals(t)
 	}
-	standing, stamper := t.KeyStatus, t.TimeStamper
+	standing := t.KeyStatus
+	stamper := t.TimeStamper
 	t.KeyStatus = func(k credential.KeyUse) (credential.KeyStatus, string) {
 		*w.seen = append(*w.seen, k.Certificate)
 		return standing(k)
@@ -181,7 +187,8 @@ func (w watchedSeals) CheckSeals(t credential.SealTrust) []credential.SealFindin
 
 // exercise adds the anchors that took part in the findings: issuers, helpers, and the CAs above them.
 func (s *supposition) exercise(used map[string]bool, findings []finding) {
-	helpers, above := map[trust.Digest]*certs.Certificate{}, map[trust.Digest]bool{}
+	helpers := map[trust.Digest]*certs.Certificate{}
+	above := map[trust.Digest]bool{}
 	for _, f := range findings {
 		used[f.anchor] = true
 		for _, c := range f.helpers {

@@ -90,7 +90,9 @@ func checkJourney(t *testing.T, program *reach, section string) {
 	var parents []types.Object
 	files := map[string]bool{}
 	for _, step := range steps {
-		depth, name, file := len(step[1])/2, step[2], step[3]
+		depth := len(step[1]) / 2
+		name := step[2]
+		file := step[3]
 		f := program.declared(file, name)
 		if f == nil {
 			t.Fatalf("%s does not declare %s", file, name)
@@ -98,7 +100,8 @@ func checkJourney(t *testing.T, program *reach, section string) {
 		if depth > 0 && !program.calls(parents[depth-1], f, 3) {
 			t.Errorf("%s does not call %s, directly or through two other functions", short(parents[depth-1]), short(f))
 		}
-		parents, files[file] = append(parents[:depth], f), true
+		parents = append(parents[:depth], f)
+		files[file] = true
 	}
 	t.Logf("%d functions in %d files", len(steps), len(files))
 }
@@ -115,7 +118,8 @@ func (r *reach) declared(file, name string) types.Object {
 
 // calls reports whether a chain of at most n references leads from one function to another.
 func (r *reach) calls(from, to types.Object, n int) bool {
-	r.from, r.queue = map[types.Object]types.Object{}, []types.Object{from}
+	r.from = map[types.Object]types.Object{}
+	r.queue = []types.Object{from}
 	for range n {
 		callers := r.queue
 		r.queue = nil

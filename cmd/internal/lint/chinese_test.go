@@ -43,7 +43,8 @@ func TestChinesePages(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			target := "docs/zh-CN/" + name
-			english, chinese := readSections(t, source), readSections(t, target)
+			english := readSections(t, source)
+			chinese := readSections(t, target)
 			if len(english) != len(chinese) {
 				t.Fatalf("%s has %d sections, want %d", target, len(chinese), len(english))
 			}

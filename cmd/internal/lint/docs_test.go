@@ -20,7 +20,8 @@ var (
 // The pages link only to files and headings that exist, and cite only tests that exist.
 func TestPagesReferToWhatExists(t *testing.T) {
 	t.Chdir(repository)
-	pages, exists := map[string]string{}, map[string]bool{}
+	pages := map[string]string{}
+	exists := map[string]bool{}
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err

@@ -26,7 +26,8 @@ func TestLibraryStaysSmall(t *testing.T) {
 		modules := map[string]bool{}
 		for line := range strings.Lines(string(out)) {
 			fields := strings.Fields(line)
-			name, imports := fields[0], fields[2:]
+			name := fields[0]
+			imports := fields[2:]
 			modules[fields[1]] = true
 			own, isOwn := strings.CutPrefix(name, module+"/")
 			if layer, _, _ := strings.Cut(own, "/"); isOwn && layer != "trust" && !slices.Contains(beyondTrust, own) {

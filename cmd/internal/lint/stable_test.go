@@ -109,8 +109,12 @@ func (e edited) ReadFile(path string) ([]byte, error) {
 
 func TestStableFindsBreaks(t *testing.T) {
 	t.Chdir(repository)
-	const members, added = `"properties": {`, `"properties": {"added": {"type": "string"},`
-	source, routes := os.DirFS("."), (*release).routes
+	const (
+		members = `"properties": {`
+		added   = `"properties": {"added": {"type": "string"},`
+	)
+	source := os.DirFS(".")
+	routes := (*release).routes
 	vectors := fstest.MapFS{"docs/vectors/core/a.json": {Data: []byte("valid")}}
 	for _, c := range []struct {
 		name   string
@@ -137,7 +141,8 @@ func TestStableFindsBreaks(t *testing.T) {
 		{"a new element in a message", (*release).protocols, edited{source, "federation/wire/documents.go", "type ListRequest", "}\n", "A int}\n"}, true},
 		{"a vector changes", (*release).vectors, edited{vectors, "docs/vectors/core/a.json", "", "valid", "invalid"}, true},
 	} {
-		before, after := describe(t, c.edit.FS, c.part), describe(t, c.edit, c.part)
+		before := describe(t, c.edit.FS, c.part)
+		after := describe(t, c.edit, c.part)
 		if got := broken(before, after); slices.Equal(before, after) || (len(got) > 0) != c.breaks {
 			t.Errorf("%s: %d facts become %d and break %q, want a change with breaks = %v", c.name, len(before), len(after), got, c.breaks)
 		}

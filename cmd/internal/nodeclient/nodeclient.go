@@ -57,7 +57,8 @@ func complete(cfg connect.Config, p *profile.Profile, addresses string) connect.
 	if len(cfg.Discover) == 0 {
 		cfg.Discover = p.Discover
 	}
-	cfg.Certificate, cfg.Region = cmp.Or(cfg.Certificate, p.TLCPCertificate), cmp.Or(cfg.Region, p.Region)
+	cfg.Certificate = cmp.Or(cfg.Certificate, p.TLCPCertificate)
+	cfg.Region = cmp.Or(cfg.Region, p.Region)
 	return cfg
 }
 

@@ -21,7 +21,8 @@ func TestProfileSelectsTLCP(t *testing.T) {
 	s.Listener = tlcp.NewListener(s.Listener, ca.Open(t, tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}).ServerConfig(true))
 	s.Start()
 	defer s.Close()
-	address, pair := strings.Replace(s.URL, "http:", "https:", 1), ca.Issue(t, tlcpcert.Subject{Name: "wang", Client: true}).Certificate
+	address := strings.Replace(s.URL, "http:", "https:", 1)
+	pair := ca.Issue(t, tlcpcert.Subject{Name: "wang", Client: true}).Certificate
 	for name, test := range map[string]struct {
 		node  string
 		ca    []byte

@@ -130,8 +130,10 @@ func batchForms() []definition {
 }
 
 func eventRules() []definition {
-	usual, other := usualSubject[:], anotherSubject[:]
-	inZhejiang, end := []any{zhejiang, other}, int64(start+day)
+	usual := usualSubject[:]
+	other := anotherSubject[:]
+	inZhejiang := []any{zhejiang, other}
+	end := int64(start + day)
 	return []definition{
 		passes("B2-links", "Events of each status that may have a link have one. One names its own subject in another province.", batchCounts(
 			furtherEvent(cborFields{eventPredecessor: []any{shanghai, usual}}),

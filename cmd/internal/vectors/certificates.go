@@ -128,7 +128,8 @@ func certificates() []definition {
 const notChained = trust.NotChained
 
 func algorithms() []definition {
-	root, signer := sm2Party("root"), sm2Party("signer")
+	root := sm2Party("root")
+	signer := sm2Party("signer")
 	under := func(issuer party) [][]byte { return [][]byte{issuer.root(), issuer.certify(signer)} }
 	return []definition{
 		chain(accepted, "C1-sm2", "An SM2 root has certified an SM2 key, without extensions.", func() [][]byte { return under(root) }),
@@ -164,7 +165,8 @@ func issuerNames() []definition {
 		})
 	}
 	cn := func(text string) []byte { return commonName(utf8String(text)) }
-	a, b := attribute(3, utf8String("a")), attribute(10, utf8String("b"))
+	a := attribute(3, utf8String("a"))
+	b := attribute(10, utf8String("b"))
 	return []definition{
 		names(accepted, "C2-case-and-space", "The issuer name differs from the root's in string type, letter case and white space.",
 			cn("example ca"), commonName(der.Element(asn1.TagPrintableString, []byte(" Example  CA ")))),
@@ -178,10 +180,12 @@ func issuerNames() []definition {
 }
 
 func paths() []definition {
-	root, signer := sm2Party("root"), sm2Party("signer")
+	root := sm2Party("root")
+	signer := sm2Party("signer")
 	ofLength := func(n int) func() [][]byte {
 		return func() [][]byte {
-			issuer, path := root, [][]byte{root.root()}
+			issuer := root
+			path := [][]byte{root.root()}
 			for i := range n - 2 {
 				ca := sm2Party(fmt.Sprint("ca ", i+1))
 				issuer, path = ca, append(path, issuer.certify(ca, isCA()))
@@ -212,7 +216,9 @@ func paths() []definition {
 }
 
 func constraints() []definition {
-	root, ca, signer := sm2Party("root"), sm2Party("ca 1"), sm2Party("signer")
+	root := sm2Party("root")
+	ca := sm2Party("ca 1")
+	signer := sm2Party("signer")
 	through := func(ofRoot []byte, ca party, ofCA ...[]byte) func() [][]byte {
 		return func() [][]byte {
 			return [][]byte{root.certify(root, ofRoot), root.certify(ca, ofCA...), ca.certify(signer)}
@@ -221,7 +227,8 @@ func constraints() []definition {
 	signerWith := func(extensions ...[]byte) func() [][]byte {
 		return func() [][]byte { return [][]byte{root.root(), root.certify(signer, extensions...)} }
 	}
-	keyCertSign, digitalSignature := extension(15, true, []byte{3, 2, 2, 0x04}), extension(15, true, []byte{3, 2, 7, 0x80})
+	keyCertSign := extension(15, true, []byte{3, 2, 2, 0x04})
+	digitalSignature := extension(15, true, []byte{3, 2, 7, 0x80})
 	host := []byte("\x82\x0aexample.cn") // a GeneralName
 	unknown := func(critical bool) []byte {
 		return der.Sequence(der.OID(2, 999, 1), der.If(critical, der.True()), der.Octets(asn1.NullBytes))

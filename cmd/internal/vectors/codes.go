@@ -17,7 +17,8 @@ func resultOrder() []definition {
 	return []definition{
 		passes("V1-valid", "All steps pass.", shownValid(func(*showing) {})),
 		passes("V1-notes-by-step", "The note of step 5 precedes that of step 9.", shownNoted("note", func(s *showing) {
-			s.code.claimed, s.query.AcceptStale = "310000-01", true
+			s.code.claimed = "310000-01"
+			s.query.AcceptStale = true
 			s.publish()
 			s.clock += hour
 		})),
@@ -37,7 +38,8 @@ func resultOrder() []definition {
 			s.clock += hour
 		})),
 		refused("V1-no-national-list", "The reader has no national list.", shownUnknown("verifier-not-ready", func(s *showing) {
-			s.published, s.v.Pin = true, sm3.Sum([]byte("a list that has not arrived"))
+			s.published = true
+			s.v.Pin = sm3.Sum([]byte("a list that has not arrived"))
 		})),
 		refused("V1-version-2-in-force", "The national list has put version 2 in force.", shownUnknown("verifier-not-ready", func(s *showing) {
 			s.publish()
@@ -106,7 +108,11 @@ func codeClaims() []definition {
 		refused("V1-ht1-zero-handle", "The handle is all zero.", unreadable(func(s *showing) { s.code.handle = trusttest.Handle{} })),
 		refused("V1-ht1-exp-at-iat", "The exp is not after the iat.", unreadable(func(s *showing) { s.code.expires = timeOfIssue })),
 		refused("V1-ht1-long-presentation", "A presentation lasts a second more than 24 hours.",
-			unreadable(func(s *showing) { s.code.kind, s.code.issued, s.code.expires = 1, start-day, start+1 })),
+			unreadable(func(s *showing) {
+				s.code.kind = 1
+				s.code.issued = start - day
+				s.code.expires = start + 1
+			})),
 		refused("V1-ht1-direction-mark", "A face claim has U+202E.", unreadable(func(s *showing) { s.states("姓名", "张\u202e三") })),
 		refused("V1-ht1-two-identifiers", "Two face claims state different identifiers.", unreadable(func(s *showing) {
 			s.statesIdentifier(usualIdentifier)

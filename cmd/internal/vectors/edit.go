@@ -132,13 +132,15 @@ func setAt(text []byte, path []string, value []byte) []byte {
 		if err := dec.Decode(&v); err != nil {
 			panic(err)
 		}
-		names, values = append(names, name), append(values, v)
+		names = append(names, name)
+		values = append(values, v)
 	}
 	switch i := slices.Index(names, path[0]); {
 	case i >= 0:
 		values[i] = setAt(values[i], path[1:], value)
 	case len(path) == 1 && value != nil && (isObject || path[0] == strconv.Itoa(len(names))):
-		names, values = append(names, path[0]), append(values, value)
+		names = append(names, path[0])
+		values = append(values, value)
 	default:
 		panic(fmt.Sprintf("the text has no %q", path[0]))
 	}

@@ -156,7 +156,10 @@ func versions() []definition {
 		firstList(unsupported, "J7-later-trust-list", "A trust list has version 2 and an unknown member.", later),
 		firstHead(unsupported, "J7-later-head", "A head has version 2, which follows an unknown member, and lacks its log.",
 			later, drop("log"), drop("formatVersion"), set("formatVersion", 2)),
-		firstBatch(unsupported, "J7-later-batch", "A batch has version 2 and an unknown key.", func(b *batchDraft) { b.payload[uint64(1)], b.payload[9] = 2, "x" }),
+		firstBatch(unsupported, "J7-later-batch", "A batch has version 2 and an unknown key.", func(b *batchDraft) {
+			b.payload[uint64(1)] = 2
+			b.payload[9] = "x"
+		}),
 		refused("J7-later-evidence", "An evidence file has version 2 and an unknown member.", func(w *world) {
 			w.begin()
 			w.evidence(unsupported, nil, later)

@@ -65,11 +65,13 @@ func (w *world) twoLogs() evidence.Proof {
 	p := evidence.Proof{Kind: evidence.Leaves, Province: shanghai, Fork: &statuslog.Fork{Index: 1}}
 	w.logAt(start, statuslog.StatusValid)
 	w.logAt(start, statuslog.StatusRevoked)
-	p.A, p.Fork.A = w.signHead().raw, statuslog.Inclusion{Leaf: w.Leaves[1], Path: []trust.Digest{hashOf(0)}}
+	p.A = w.signHead().raw
+	p.Fork.A = statuslog.Inclusion{Leaf: w.Leaves[1], Path: []trust.Digest{hashOf(0)}}
 	w.truncate(1)
 	w.logAt(start, statuslog.StatusSuspended)
 	w.logAt(start, statuslog.StatusValid)
-	p.B, p.Fork.B = w.signHead(set("sequence", 3)).raw, statuslog.Inclusion{Leaf: w.Leaves[1], Path: []trust.Digest{hashOf(0), hashOf(2)}}
+	p.B = w.signHead(set("sequence", 3)).raw
+	p.Fork.B = statuslog.Inclusion{Leaf: w.Leaves[1], Path: []trust.Digest{hashOf(0), hashOf(2)}}
 	return p
 }
 
@@ -132,7 +134,8 @@ func proofs() []definition {
 		proving(malformed, "E3-short-path", "The path of the second leaf lacks a digest.", twoLogs, drop("proofs.0.fork.b.path.1")),
 		proving(malformed, "E3-same-leaf", "Both sides of a fork have the same leaf.", func(w *world) evidence.Proof {
 			p := w.twoLogs()
-			p.B, p.Fork.B = p.A, p.Fork.A
+			p.B = p.A
+			p.Fork.B = p.Fork.A
 			return p
 		}),
 		refused("E3-no-head", "The reader has no head of the province.", func(w *world) {

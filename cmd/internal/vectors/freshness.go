@@ -36,8 +36,11 @@ func namesHigherList(text string) edit {
 // changeMembership offers a national list in which a new period of Shanghai begins. A withdrawal names the accepted head as the last.
 func (w *world) changeMembership(status national.Status, since trust.Time) {
 	w.national(accepted, change(func(l *national.List) {
-		p, last := &l.Provinces[0], w.Heads[len(w.Heads)-1]
-		p.History, p.Status, p.Since = append(p.History, national.Period{Status: p.Status, Since: p.Since}), status, since
+		p := &l.Provinces[0]
+		last := w.Heads[len(w.Heads)-1]
+		p.History = append(p.History, national.Period{Status: p.Status, Since: p.Since})
+		p.Status = status
+		p.Since = since
 		if status == national.Withdrawn {
 			p.LastHead = &national.HeadRef{Epoch: last.Epoch, Sequence: last.Sequence, Digest: last.Digest}
 		}
@@ -179,7 +182,8 @@ func issuerHeartbeats() []definition {
 	// The second authority's code is the lower one, although its anchor is the later one.
 	withSecond := func(s *showing) {
 		s.secondAuthority()
-		s.NewAnchors[1].Authority, s.NewAnchors[1].StatusCoverage.Interval = "11310000000000000A", 60
+		s.NewAnchors[1].Authority = "11310000000000000A"
+		s.NewAnchors[1].StatusCoverage.Interval = 60
 		s.anchor().StatusCoverage.Interval = 60
 	}
 	return []definition{
@@ -195,7 +199,8 @@ func issuerHeartbeats() []definition {
 		refused("F5-overdue", "The latest heartbeat is a second more than one interval before the head.",
 			shownUnknown(overdue, func(s *showing) { s.confirms(60, start-day, start-61) })),
 		refused("F5-no-times", "The authority's entry is 0.", shownUnknown(overdue, func(s *showing) {
-			s.anchor().StatusCoverage.Interval, s.heartbeats = 60, []byte{0}
+			s.anchor().StatusCoverage.Interval = 60
+			s.heartbeats = []byte{0}
 		})),
 		refused("F5-too-few-entries", "Two authorities have an interval, and the head has one entry.", shownUnknown(overdue, func(s *showing) {
 			withSecond(s)
@@ -208,7 +213,8 @@ func issuerHeartbeats() []definition {
 		refused("F5-shortest-interval", "A withdrawn anchor of the authority has a shorter interval, by which it is overdue.", shownUnknown(overdue, func(s *showing) {
 			s.confirms(3600, start-day, start-61)
 			a := s.addAnchor("police-old", usualAuthority, s.certify(s.Root, "former signer"))
-			a.Status, a.StatusCoverage.Interval = "withdrawn", 60
+			a.Status = "withdrawn"
+			a.StatusCoverage.Interval = 60
 		})),
 	}
 }

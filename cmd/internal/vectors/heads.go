@@ -106,7 +106,8 @@ func headSignatures() []definition {
 
 // pin signs the first trust list and a head with the sequence 2, and returns that head with what pins it after a theft.
 func (w *world) pin() (document, national.Compromise) {
-	l, h := w.list(), w.signHead(set("sequence", 2))
+	l := w.list()
+	h := w.signHead(set("sequence", 2))
 	return h, national.Compromise{Head: refOf(h), TrustList: l.digest, Log: w.logState()}
 }
 

@@ -17,22 +17,29 @@ func licenceDates() []definition {
 	ending := func(end trust.Time) func(*showing) { return func(s *showing) { s.code.expires = end } }
 	beginning := func(from trust.Time) func(*showing) { return func(s *showing) { s.code.notBefore = from } }
 	presented := func(end trust.Time) func(*showing) {
-		return func(s *showing) { s.code.kind, s.code.issued, s.code.expires = 1, end-day, end }
+		return func(s *showing) {
+			s.code.kind = 1
+			s.code.issued = end - day
+			s.code.expires = end
+		}
 	}
 	const lastOfDay10 = 8*hour - 1 // after onDay(10), which is 16:00 in China
 	untilDay10 := func(at trust.Time) func(*showing) {
 		return func(s *showing) {
 			s.states("有效期至", "2027-01-10")
-			s.code.expires, s.query.ValidAt = start+day, at
+			s.code.expires = start + day
+			s.query.ValidAt = at
 		}
 	}
 	return []definition{
 		passes("V10-last-second", "Now is the credential's last second.", shownValid(ending(start))),
 		passes("V10-valid-then", "The credential has expired, but the requested time is its last second.", shownValid(func(s *showing) {
-			s.code.expires, s.query.ValidAt = onDay(10), onDay(10)
+			s.code.expires = onDay(10)
+			s.query.ValidAt = onDay(10)
 		})),
 		passes("V10-within-skew", "The time of issue and the start of validity are skew after now.", shownValid(func(s *showing) {
-			s.code.issued, s.code.notBefore = start+usualSkew, start+usualSkew
+			s.code.issued = start + usualSkew
+			s.code.notBefore = start + usualSkew
 		})),
 		passes("V10-presentation", "Now is the last second of a presentation code of 24 hours.", shownValid(presented(start))),
 		passes("V10-face-last-second", "The requested time is the last second, in China, of the day on which the face ends.", shownValid(untilDay10(onDay(10)+lastOfDay10))),
@@ -72,8 +79,10 @@ func licenceStatuses() []definition {
 	transferred := func(predecessor trust.Subject) func(*showing) {
 		return func(s *showing) {
 			z := s.admit(zhejiang)
-			out, in := dayEvent(statuslog.StatusTransferred, 8), eventAbout(statuslog.KindCredential, anotherSubject, isValid, onDay(9))
-			out.Successor, in.Predecessor = &statuslog.Link{Province: zhejiang, Subject: anotherSubject}, &statuslog.Link{Province: shanghai, Subject: predecessor}
+			out := dayEvent(statuslog.StatusTransferred, 8)
+			in := eventAbout(statuslog.KindCredential, anotherSubject, isValid, onDay(9))
+			out.Successor = &statuslog.Link{Province: zhejiang, Subject: anotherSubject}
+			in.Predecessor = &statuslog.Link{Province: shanghai, Subject: predecessor}
 			s.log(out)
 			z.log(in)
 			s.publish()
@@ -137,7 +146,8 @@ func licenceNames() []definition {
 		refused("V11-bare-number", "The number is revoked as an identifier.",
 			shownUnknown("status-unknown", withNumber(namedEvent(newSubjectKey, usualNumber, isRevoked, onDay(8))))),
 		refused("V11-earlier-subject-key", "The identifier is revoked under another subject key than that of the code's handle.", shownInvalid("credential-revoked", func(s *showing) {
-			s.listEdits, s.v.SubjectKeys = []edit{namesSubjectKeys(newSubjectKey, oldSubjectKey)}, [][]byte{oldSubjectKey, newSubjectKey}
+			s.listEdits = []edit{namesSubjectKeys(newSubjectKey, oldSubjectKey)}
+			s.v.SubjectKeys = [][]byte{oldSubjectKey, newSubjectKey}
 			s.statesIdentifier(usualIdentifier)
 			s.log(namedEvent(oldSubjectKey, usualIdentifier, isRevoked, onDay(8)))
 		})),
@@ -145,7 +155,10 @@ func licenceNames() []definition {
 }
 
 func absentEvents() []definition {
-	const notReady, unknown = "verifier-not-ready", "status-unknown"
+	const (
+		notReady = "verifier-not-ready"
+		unknown  = "status-unknown"
+	)
 	at := func(t trust.Time) func(*showing) { return func(s *showing) { s.query.ValidAt = t } }
 	firstHeartbeat := func(first trust.Time) func(*showing) {
 		return func(s *showing) {
@@ -222,7 +235,8 @@ func agedVerdicts() []definition {
 		}
 	}
 	const stale = usualMaxHeadAge + 1
-	contested, equivocated := func(s *showing) { s.contestNational() }, func(s *showing) { s.contradictHead() }
+	contested := func(s *showing) { s.contestNational() }
+	equivocated := func(s *showing) { s.contradictHead() }
 	due := []edit{set("nextUpdate", start+100)}
 	return []definition{
 		passes("V15-fresh", "The head is exactly maxHeadAge old.", shownValid(after(usualMaxHeadAge, nil))),

@@ -35,7 +35,10 @@ func (p *province) logBy(a *trusttest.Authority, events ...statuslog.Event) {
 
 // logFromCRLs appends a batch of the reserved authority for CRLs.
 func (p *province) logFromCRLs(events ...statuslog.Event) {
-	p.logSigned(p.OperatorKey(), func(b *statuslog.Batch) { b.Authority, b.Operator = " crls", true }, events...)
+	p.logSigned(p.OperatorKey(), func(b *statuslog.Batch) {
+		b.Authority = " crls"
+		b.Operator = true
+	}, events...)
 }
 
 // logAtPosition is log with a position and a recorded time.
@@ -92,7 +95,8 @@ func leafForms() []definition {
 			}
 		}
 	}
-	first, second := event(isSuspended, start), event(isRevoked, start)
+	first := event(isSuspended, start)
+	second := event(isRevoked, start)
 	return []definition{
 		passes("L1-gaps", "Positions have gaps, up to 2^53 − 1.", gives(accepted, func(w *world) {
 			w.logAtPosition(5, w.clock, first)
@@ -223,11 +227,13 @@ func (p *province) logForged(e statuslog.Event) {
 }
 
 func keySpans() []definition {
-	e, earlier := event(isValid, start), event(isValid, start-day)
+	e := event(isValid, start)
+	earlier := event(isValid, start-day)
 	at := func(position uint64) func(*world) {
 		return func(w *world) {
 			k := &w.NewAnchors[0].StatusKeys[0]
-			k.From, k.Until = 5, new(uint64(6))
+			k.From = 5
+			k.Until = new(uint64(6))
 			w.logAtPosition(position, start, e)
 		}
 	}

@@ -74,7 +74,9 @@ func (d definition) build() (v *vector.Vector, path string) {
 	d.steps(w)
 	rule, name, _ := strings.Cut(d.name, "-")
 	v = w.finish()
-	v.Rule, v.Passes, v.Description = rule, d.passes, d.description
+	v.Rule = rule
+	v.Passes = d.passes
+	v.Description = d.description
 	return v, v.Path(name)
 }
 

@@ -38,7 +38,9 @@ func inShanghai(f func(*national.Province)) edit {
 func period(status national.Status, since trust.Time) edit {
 	return inShanghai(func(p *national.Province) {
 		p.History = append(p.History, national.Period{Status: p.Status, Since: p.Since, Reason: p.Reason})
-		p.Status, p.Since, p.Reason = status, since, ""
+		p.Status = status
+		p.Since = since
+		p.Reason = ""
 	})
 }
 
@@ -235,7 +237,8 @@ func entrySuccession() []definition {
 	newKey := func(role national.Role) edit {
 		return inEntry(fmt.Sprint(role, "Keys.0"), proved(fmt.Sprint("new ", role), role, shanghai))
 	}
-	newListKey, newHeadKey := newKey(national.RoleList), newKey(national.RoleHead)
+	newListKey := newKey(national.RoleList)
+	newHeadKey := newKey(national.RoleHead)
 	return []definition{
 		passes("N9-withdrawal", "The next list adds a period, with which the province is withdrawn.", func(w *world) {
 			w.national(accepted)

@@ -52,9 +52,12 @@ func (p *province) epoch() uint64 {
 // list signs the next trust list, for the next head. In a new epoch it is the first one.
 func (p *province) list(edits ...edit) document {
 	l := p.DraftList()
-	l.Issued, l.NextUpdate = p.w.clock, p.w.clock+p.ListLifetime
+	l.Issued = p.w.clock
+	l.NextUpdate = p.w.clock + p.ListLifetime
 	if l.Epoch != p.epoch() {
-		l.Epoch, l.Number, l.Previous = p.epoch(), 1, trust.Digest{}
+		l.Epoch = p.epoch()
+		l.Number = 1
+		l.Previous = trust.Digest{}
 	}
 	p.pending = &pendingList{sign(list.PayloadType, l, []*sm2sig.PrivateKey{p.ListKey()}, edits...), l.Number}
 	if read, err := list.Read(p.pending.raw); err == nil { // an edit may have changed the number
@@ -104,7 +107,8 @@ func (p *province) head(expect trust.RefusalCode, edits ...edit) document {
 func (p *province) offerHead(expect trust.RefusalCode, d document) {
 	in := vector.Input{Province: p.Code, Head: d.raw}
 	if p.pending != nil {
-		in.TrustList, p.pending = p.pending.raw, nil
+		in.TrustList = p.pending.raw
+		p.pending = nil
 	}
 	if len(p.Leaves) > p.stored {
 		in.Leaves = slices.Clone(p.Leaves[p.stored:])
@@ -116,7 +120,8 @@ func (p *province) offerHead(expect trust.RefusalCode, d document) {
 	if in.TrustList != nil {
 		p.RecordList(in.TrustList)
 	}
-	p.Heads, p.stored = append(p.Heads, must(head.Read(d.raw))), len(p.Leaves)
+	p.Heads = append(p.Heads, must(head.Read(d.raw)))
+	p.stored = len(p.Leaves)
 }
 
 // event returns a change of the credential with the usual handle.
@@ -173,7 +178,8 @@ func signBatch(batch *statuslog.Batch, key *sm2sig.PrivateKey, f func(*batchDraf
 		externalAAD: statuslog.PayloadType,
 	}
 	f(&b)
-	protected, payload := encodeCBOR(b.protected), encodeCBOR(b.payload)
+	protected := encodeCBOR(b.protected)
+	payload := encodeCBOR(b.payload)
 	if b.rewrite != nil {
 		payload = b.rewrite(payload)
 	}

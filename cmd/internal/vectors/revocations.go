@@ -30,7 +30,11 @@ func verdictCertificates() []definition {
 }
 
 func certificateStates() []definition {
-	const ended, unconfirmed, revoked = "signer-ended-later", "signer-unconfirmed", "signer-revoked"
+	const (
+		ended       = "signer-ended-later"
+		unconfirmed = "signer-unconfirmed"
+		revoked     = "signer-revoked"
+	)
 	later := timeOfIssue + 1
 	has := func(status statuslog.Status, since trust.Time) func(*showing) {
 		return func(s *showing) { s.log(certificateEvent(s.authority.Certificate, status, since)) }
@@ -81,7 +85,10 @@ func certificateStates() []definition {
 }
 
 func revocationSources() []definition {
-	const unconfirmed, revoked = "signer-unconfirmed", "signer-revoked"
+	const (
+		unconfirmed = "signer-unconfirmed"
+		revoked     = "signer-revoked"
+	)
 	byRoot := func(reason certs.Reason, since trust.Time) func(*showing) {
 		return func(s *showing) { s.rootRevokes(s.authority.Certificate, reason, since) }
 	}

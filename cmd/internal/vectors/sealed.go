@@ -25,7 +25,8 @@ func (panicking) Fatal(args ...any) { panic(fmt.Sprint(args...)) }
 
 // sealedValue prepares the lists for a file of a format, and returns a signature with a seal. The seal's maker is the last anchor.
 func (s *showing) sealedValue(format string, signer ofdtest.Holder) ofdtest.Value {
-	s.query.Format, s.anchor().Formats = format, []string{format}
+	s.query.Format = format
+	s.anchor().Formats = []string{format}
 	s.shareSubjectKey()
 	maker := ofdtest.Holder{Certificate: s.Root.Certify(certs.Template{CommonName: "seal maker"}, key("seal maker").Public()), Key: key("seal maker")}
 	a := trusttest.BareAnchor("seal-maker", maker.Certificate.Raw)
@@ -84,7 +85,8 @@ func sealedOFDs() []definition {
 	return []definition{
 		passes("V1-ofd-valid", "A listed issuer has sealed an OFD licence with an identifier.", shownValid(licence(nil))),
 		refused("V1-ofd-unsigned", "The OFD file has no signature.", shown("not-read", "not-a-credential", func(s *showing) {
-			s.query.Format, s.query.Credential = "OFD", ofdtest.Document("证照标识", usualIdentifier).Zip(panicking{})
+			s.query.Format = "OFD"
+			s.query.Credential = ofdtest.Document("证照标识", usualIdentifier).Zip(panicking{})
 		})),
 		refused("V2-ofd-wrong-signature", "Another key than that of the signer's certificate has signed.", shownInvalid("signature-invalid", func(s *showing) {
 			s.showOFD(ofdtest.Holder{Certificate: s.authority.Certificate, Key: key("stranger")}, "证照标识", usualIdentifier)
@@ -128,12 +130,16 @@ func sealedPDFs() []definition {
 	return []definition{
 		passes("V1-pdf-valid", "A listed issuer has sealed a PDF, and the log affirms it.", shownValid(affirmed(nil))),
 		passes("V1-pdf-signed-message", "The affirmed PDF has a signed message in place of a seal.", shownValid(func(s *showing) {
-			s.query.Format, s.anchor().Formats = "PDF", []string{"PDF"}
+			s.query.Format = "PDF"
+			s.anchor().Formats = []string{"PDF"}
 			s.shareSubjectKey()
 			s.log(affirmationOf(s.showPDF(ofdtest.Value{Signer: s.listedSigner(), Time: timeOfIssue})))
 		})),
 		refused("V1-pdf-unsigned", "The PDF has no signature.",
-			shown("not-read", "not-a-credential", func(s *showing) { s.query.Format, s.query.Credential = "PDF", pdftest.Document().Data })),
+			shown("not-read", "not-a-credential", func(s *showing) {
+				s.query.Format = "PDF"
+				s.query.Credential = pdftest.Document().Data
+			})),
 		refused("V1-pdf-appended", "A line follows the sealed bytes.",
 			shownUnknown("changed-after-sealing", changed(func(file []byte) []byte { return append(file, "%appended\n"...) }))),
 		refused("V4-pdf-not-enrolled", "An unlisted authority has sealed the PDF.",

@@ -126,7 +126,8 @@ func (s *showing) certify(ca *trusttest.CA, name string) *certs.Certificate {
 
 // recertify gives the usual anchor another certificate for its key.
 func (s *showing) recertify(ca *trusttest.CA, t certs.Template) *certs.Certificate {
-	t.CommonName, t.OrganizationCode = anchorID, usualAuthority
+	t.CommonName = anchorID
+	t.OrganizationCode = usualAuthority
 	s.authority.Certificate = ca.Certify(t, s.authority.Key.Public())
 	s.anchor().Certificate = s.authority.Certificate.Raw
 	return s.authority.Certificate
@@ -134,7 +135,8 @@ func (s *showing) recertify(ca *trusttest.CA, t certs.Template) *certs.Certifica
 
 // belowListedCA lists a CA below the root with the role ca, and lets it certify the usual anchor's key.
 func (s *showing) belowListedCA(t certs.Template) *trusttest.CA {
-	t.CommonName, t.CA = "intermediate", true
+	t.CommonName = "intermediate"
+	t.CA = true
 	ca := &trusttest.CA{Certificate: s.Root.Certify(t, key(t.CommonName).Public()), Key: key(t.CommonName)}
 	s.recertify(ca, certs.Template{NotBefore: s.Root.Certificate.NotBefore, NotAfter: s.Root.Certificate.NotAfter})
 	a := trusttest.BareAnchor("z-ca", ca.Certificate.Raw)
@@ -146,25 +148,29 @@ func (s *showing) belowListedCA(t certs.Template) *trusttest.CA {
 // anchorIsCA makes the usual anchor a CA below parent that covers the usual authority. The code carries a signer's certificate from it.
 func (s *showing) anchorIsCA(parent *trusttest.CA) *trusttest.CA {
 	ca := parent.Subordinate("issuing CA")
-	s.anchor().Certificate, s.anchor().Subjects = ca.Certificate.Raw, []string{usualAuthority}
+	s.anchor().Certificate = ca.Certificate.Raw
+	s.anchor().Subjects = []string{usualAuthority}
 	s.carry(key("signer"), s.certify(ca, "signer"))
 	return ca
 }
 
 // carry lets a key sign the code, which carries the certificates.
 func (s *showing) carry(k *sm2sig.PrivateKey, chain ...*certs.Certificate) {
-	s.code.key, s.code.carried = k, chain
+	s.code.key = k
+	s.code.carried = chain
 }
 
 // selfCertified returns a self-signed certificate that is in force from a year before start to a year after it.
 func selfCertified(t certs.Template, k *sm2sig.PrivateKey) *certs.Certificate {
-	t.NotBefore, t.NotAfter = start-365*day, start+365*day
+	t.NotBefore = start - 365*day
+	t.NotAfter = start + 365*day
 	return must(certs.Parse(must(certs.SelfSigned(rand.Reader, t, k))))
 }
 
 // shareSubjectKey lets the trust list name a subject key, which the reader has.
 func (s *showing) shareSubjectKey() {
-	s.listEdits, s.v.SubjectKeys = append(s.listEdits, namesSubjectKeys(newSubjectKey)), [][]byte{newSubjectKey}
+	s.listEdits = append(s.listEdits, namesSubjectKeys(newSubjectKey))
+	s.v.SubjectKeys = [][]byte{newSubjectKey}
 }
 
 // states adds a face claim.
@@ -180,7 +186,8 @@ func (s *showing) statesIdentifier(id string) {
 
 // confirms gives the usual authority a heartbeat interval in seconds, and its times in the first head.
 func (s *showing) confirms(interval uint32, first, latest trust.Time) {
-	s.anchor().StatusCoverage.Interval, s.heartbeats = interval, heartbeatEntry(first, latest)
+	s.anchor().StatusCoverage.Interval = interval
+	s.heartbeats = heartbeatEntry(first, latest)
 }
 
 // heartbeatEntry returns an entry of heartbeats for a head that is issued at start.
@@ -219,7 +226,8 @@ func (c *codeDraft) sign() []byte {
 			claims[k] = int64(t)
 		}
 	}
-	protected, payload := encodeCBOR(c.protected.putInto(header.putInto(map[any]any{}))), encodeCBOR(c.payload.putInto(claims))
+	protected := encodeCBOR(c.protected.putInto(header.putInto(map[any]any{})))
+	payload := encodeCBOR(c.payload.putInto(claims))
 	c.signed = encodeCBOR([]any{"Signature1", protected, []byte(c.externalAAD), payload})
 	c.signature = must(c.key.SignRaw(c.signed))
 	c.cose = encodeCBOR(cbor.Tag{Number: 18, Content: []any{protected, c.unprotected.putInto(map[any]any{}), payload, c.signature}})

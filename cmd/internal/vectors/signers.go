@@ -16,7 +16,9 @@ var unlistedAuthority = trusttest.AuthorityCode(shanghai, 9)
 
 // fromStranger lets an unlisted authority issue the code with a key of its own.
 func (s *showing) fromStranger() {
-	s.code.key, s.code.anchor, s.code.claimed = key("stranger"), "stranger", unlistedAuthority
+	s.code.key = key("stranger")
+	s.code.anchor = "stranger"
+	s.code.claimed = unlistedAuthority
 }
 
 // listsAllIssuers puts the usual type into completeTypes.
@@ -32,7 +34,8 @@ func verdictSigners() []definition {
 func issuerSignatures() []definition {
 	// throughCAs lets the code carry n CAs between its signer and the anchor, which is a CA below parent.
 	throughCAs := func(s *showing, parent *trusttest.CA, n int) {
-		ca, chain := s.anchorIsCA(parent), []*certs.Certificate{}
+		ca := s.anchorIsCA(parent)
+		chain := []*certs.Certificate{}
 		for _, name := range []string{"upper CA", "lower CA"}[:n] {
 			ca = ca.Subordinate(name)
 			chain = slices.Insert(chain, 0, ca.Certificate)
@@ -41,7 +44,8 @@ func issuerSignatures() []definition {
 	}
 	forged := func(s *showing) {
 		id := s.code.key.Public().ID()
-		s.code.key, s.code.kid = key("stranger"), id[:8]
+		s.code.key = key("stranger")
+		s.code.kid = id[:8]
 	}
 	return []definition{
 		passes("V2-carried", "The code carries its signer's certificate, which the anchor has issued.", shownValid(func(s *showing) { s.anchorIsCA(s.Root) })),
@@ -119,18 +123,23 @@ func uncoveredSigners() []definition {
 		refused("V4-own-certificate", "The code claims a listed authority under that authority's unlisted certificate from the root.",
 			shownUnknown("issuer-not-enrolled", func(s *showing) { s.carry(key("signer"), s.certify(s.Root, "signer")) })),
 		refused("V4-covered-by-another", "A listed key signs a code that names an unlisted anchor and authority.", shownUnknown("issuer-in-doubt", func(s *showing) {
-			s.code.anchor, s.code.claimed = "stranger", unlistedAuthority
+			s.code.anchor = "stranger"
+			s.code.claimed = unlistedAuthority
 		})),
 		refused("V4-not-enrolled", "No list has the anchor, the authority or the key.", shownUnknown("issuer-not-enrolled", (*showing).fromStranger)),
 		refused("V4-unknown-province", "The national list lacks the credential's province.", shownUnknown("issuer-not-enrolled", func(s *showing) {
 			s.fromStranger()
-			s.code.province, s.code.claimed = zhejiang, trusttest.AuthorityCode(zhejiang, 1)
+			s.code.province = zhejiang
+			s.code.claimed = trusttest.AuthorityCode(zhejiang, 1)
 		})),
 	}
 }
 
 func signerChains() []definition {
-	const serverAuth, clientAuth = "1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"
+	const (
+		serverAuth = "1.3.6.1.5.5.7.3.1"
+		clientAuth = "1.3.6.1.5.5.7.3.2"
+	)
 	under := func(t certs.Template) func(*showing) { return func(s *showing) { s.recertify(s.Root, t) } }
 	purposes := func(oids ...string) func(*showing) { return under(certs.Template{ExtendedKeyUsage: oids}) }
 	return []definition{
@@ -142,7 +151,8 @@ func signerChains() []definition {
 		passes("V5-private-purpose", "The only purpose is outside 1.3.6.1.5.5.7.3.", shownValid(purposes("1.2.3.4"))),
 		passes("V5-single-signer", "A single signer has only the purpose serverAuth.", shownNoted("note", func(s *showing) {
 			c := selfCertified(certs.Template{CommonName: anchorID, ExtendedKeyUsage: []string{serverAuth}}, s.authority.Key)
-			s.anchor().Certificate, s.nationalEdits = c.Raw, []edit{set("roots.1", c.Raw)}
+			s.anchor().Certificate = c.Raw
+			s.nationalEdits = []edit{set("roots.1", c.Raw)}
 		})),
 		refused("V5-before-certificate", "The time of issue is a second before the certificate.", shownInvalid("improperly-issued", under(certs.Template{NotBefore: timeOfIssue + 1}))),
 		refused("V5-after-certificate", "The time of issue is a second after the certificate.", shownInvalid("improperly-issued", under(certs.Template{NotAfter: timeOfIssue - 1}))),
@@ -159,7 +169,9 @@ func signerChains() []definition {
 // beginsPeriod gives the usual anchor a further period.
 func (s *showing) beginsPeriod(status list.Status, since trust.Time) {
 	a := s.anchor()
-	a.History, a.Status, a.Since = append(a.History, list.Period{Status: a.Status, Since: a.Since}), status, since
+	a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since})
+	a.Status = status
+	a.Since = since
 }
 
 func anchorStandings() []definition {
@@ -205,11 +217,16 @@ func provinceStandings() []definition {
 }
 
 func markStolen(a *list.Anchor, since trust.Time, lastTrusted uint64) {
-	a.CompromisedSince, a.LastTrustedIndex = since, &lastTrusted
+	a.CompromisedSince = since
+	a.LastTrustedIndex = &lastTrusted
 }
 
 func stolenKeys() []definition {
-	const proven, unproven, stolen = "signer-ended-later", "signer-unconfirmed", "signer-revoked"
+	const (
+		proven   = "signer-ended-later"
+		unproven = "signer-unconfirmed"
+		stolen   = "signer-revoked"
+	)
 	later := timeOfIssue + 1
 	// loggedAt has the issuance at a position, and 3 as the last trusted one.
 	loggedAt := func(position uint64, since trust.Time) func(*showing) {
@@ -270,7 +287,10 @@ func stolenKeys() []definition {
 }
 
 func issuerGrants() []definition {
-	const incomplete, improper = "enrolment-incomplete", "improperly-issued"
+	const (
+		incomplete = "enrolment-incomplete"
+		improper   = "improperly-issued"
+	)
 	lacksType := func(s *showing) { s.anchor().CredentialTypes = []string{"11100000000013127D002"} }
 	return []definition{
 		passes("V9-other-spelling", "The authority is a credit code with a wrong check character.", shownNoted("note", func(s *showing) {

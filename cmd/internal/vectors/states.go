@@ -187,7 +187,8 @@ func voidEvents() []definition {
 		}
 	}
 	end := onDay(10)
-	limited, renewal := expiring(end, dayEvent(isValid, 5)), expiring(onDay(20), dayEvent(isValid, 8))
+	limited := expiring(end, dayEvent(isValid, 5))
+	renewal := expiring(onDay(20), dayEvent(isValid, 8))
 	// endTakenBack logs limited as a void event between two lists of events that count.
 	endTakenBack := func(before, after []statuslog.Event, at trust.Time, status string, since trust.Time) func(*world) {
 		return func(w *world) {
@@ -278,7 +279,9 @@ func (w *world) wantName(name, status string, since trust.Time, keys ...[]byte) 
 	if status == vector.Unavailable {
 		w.wantUnavailable()
 	}
-	w.v.Query.Status.Handle, w.v.Query.Status.Identifier, w.v.SubjectKeys = "", name, keys
+	w.v.Query.Status.Handle = ""
+	w.v.Query.Status.Identifier = name
+	w.v.SubjectKeys = keys
 }
 
 // namedEvent returns a change of the licence with an identifier or a local name.

@@ -19,7 +19,8 @@ func trustLists() []definition {
 func secondAnchor(id string) edit {
 	return change(func(l *list.List) {
 		a := l.Anchors[0]
-		a.ID, a.StatusKeys = id, nil
+		a.ID = id
+		a.StatusKeys = nil
 		l.Anchors = append(l.Anchors, a)
 	})
 }
@@ -112,7 +113,8 @@ func listSignatures() []definition {
 		later("T5-threshold-raised", "A list no longer counts after the threshold has risen.", twoKeys, vector.Unavailable),
 		passes("T5-signed-again", "After its signer has left the entry, the same list counts again under the new key.", func(w *world) {
 			w.national(accepted)
-			first, again := w.list(), w.list(signedBy(key("second list key")))
+			first := w.list()
+			again := w.list(signedBy(key("second list key")))
 			w.pending.document = first
 			w.head(accepted)
 			w.national(accepted, inEntry("listKeys.0", second))
@@ -168,7 +170,8 @@ func anchor(code trust.RefusalCode, name, description string, ofNational edit, o
 
 func anchorClaims() []definition {
 	const over = trust.OverClaim
-	root, usual := sm2Party("root"), all()
+	root := sm2Party("root")
+	usual := all()
 	types := func(patterns ...string) edit { return inEntry("types", patterns) }
 	authority := func(code string) edit { return inAnchor("authority", code) }
 	outside := trusttest.AuthorityCode(zhejiang, 1)
@@ -202,7 +205,9 @@ func anchorClaims() []definition {
 }
 
 func anchorPaths() []definition {
-	root, ca, signer := sm2Party("root"), sm2Party("ca 1"), sm2Party("signer")
+	root := sm2Party("root")
+	ca := sm2Party("ca 1")
+	signer := sm2Party("signer")
 	rooted := set("roots.0", root.root())
 	return []definition{
 		anchor(accepted, "T8-rejected-ca", "The path uses the CA of an anchor that is withdrawn and rejected.", all(rooted, inEntry("types.0", credentialType)),

@@ -83,7 +83,8 @@ func (w *world) signNational(edits ...edit) document {
 // signAfter signs the successor of prev, or the first list if prev is nil.
 func (w *world) signAfter(prev *national.Document, edits ...edit) document {
 	l := w.DraftNational(prev)
-	l.Issued, l.NextUpdate = w.clock, w.clock+30*day
+	l.Issued = w.clock
+	l.NextUpdate = w.clock + 30*day
 	if prev == nil {
 		l.Keys = shared("national keys", func() []national.Key { return l.Keys })
 	}
@@ -112,7 +113,8 @@ func (w *world) offerNational(expect trust.RefusalCode, d document) {
 }
 
 func (w *world) offer(expect trust.RefusalCode, in vector.Input) {
-	in.Expect, in.Clock = string(expect), w.clock
+	in.Expect = string(expect)
+	in.Clock = w.clock
 	w.v.Inputs = append(w.v.Inputs, in)
 }
 
@@ -121,7 +123,9 @@ func (w *world) padTo(size int) { w.v.Inputs[len(w.v.Inputs)-1].PadTo = size }
 
 // want sets the query and its expected result and reason. The methods below call it, and w.v has the optional members.
 func (w *world) want(q vector.Query, result, reason string) {
-	w.v.Query, w.v.Result, w.v.Reason = q, result, reason
+	w.v.Query = q
+	w.v.Result = result
+	w.v.Reason = reason
 }
 
 // statusQuery asks the first authority about the credential with the usual handle.
@@ -153,7 +157,8 @@ func (p *province) wantAnchor(id, result string, code trust.RefusalCode) {
 
 // finish returns the vector. Only inputs at another time than the query keep their clock.
 func (w *world) finish() *vector.Vector {
-	w.v.Version, w.v.Clock = vector.FormatVersion, w.clock
+	w.v.Version = vector.FormatVersion
+	w.v.Clock = w.clock
 	for i := range w.v.Inputs {
 		if in := &w.v.Inputs[i]; in.Clock == w.clock {
 			in.Clock = 0

@@ -44,7 +44,8 @@ func (e *evaluator) find(ctx context.Context, d *list.Document, entry *national.
 		delete(e.known, e.order[0])
 		e.order = e.order[1:]
 	}
-	e.known[this], e.order = f, append(e.order, this)
+	e.known[this] = f
+	e.order = append(e.order, this)
 	return f, nil
 }
 
@@ -94,7 +95,8 @@ func compare(tx *state.ReadTx, p *registry.Province, doc *list.Document, n *stat
 		}
 	}
 	if refusal, shrunk := trust.AsRefusal(doc.CheckKeeps(kept)); shrunk {
-		n.Shrunk, n.LastComplete = fmt.Sprintf("trust list %d against %d: %s", doc.Number, kept.Number, refusal.Detail), kept.Digest
+		n.Shrunk = fmt.Sprintf("trust list %d against %d: %s", doc.Number, kept.Number, refusal.Detail)
+		n.LastComplete = kept.Digest
 		n.KeyDropped = doc.CheckKeepsSubjectKeys(&kept.List) != nil
 	}
 	return nil

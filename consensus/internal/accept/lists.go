@@ -55,7 +55,8 @@ func (a *Verifier) VerifyNational(ctx context.Context, tx *state.ReadTx, docs []
 		if err := a.checkNext(last, doc); err != nil {
 			return nil, err
 		}
-		last, c.Raws = doc, append(c.Raws, doc.Raw)
+		last = doc
+		c.Raws = append(c.Raws, doc.Raw)
 	}
 	if len(c.Raws) == 0 {
 		return nil, nil

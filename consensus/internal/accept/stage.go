@@ -65,7 +65,9 @@ func (a *Verifier) stageRuns(ctx context.Context, u *parsedUpdate, from uint64, 
 	ahead, cancel := context.WithCancel(ctx)
 	ready := make(chan verified, 1)
 	var group sync.WaitGroup
-	retry, next := *u, from // the goroutine owns u and next
+	// the goroutine owns u and next
+	retry := *u
+	next := from
 	group.Go(func() {
 		for _, run := range runs {
 			tx := a.cfg.Source.ReadTx()
@@ -144,12 +146,14 @@ func (a *Verifier) verifyPin(tx *state.ReadTx, u *parsedUpdate, size uint64) (*r
 // split divides documents into runs of at most limit bytes. A larger document gets a run of its own.
 func split(documents [][]byte, limit int) (runs [][][]byte) {
 	for len(documents) > 0 {
-		n, size := 0, 0
+		n := 0
+		size := 0
 		for n < len(documents) && (n == 0 || size+len(documents[n]) <= limit) {
 			size += len(documents[n]) + documentBytes
 			n++
 		}
-		runs, documents = append(runs, documents[:n]), documents[n:]
+		runs = append(runs, documents[:n])
+		documents = documents[n:]
 	}
 	return runs
 }

@@ -8,7 +8,10 @@ import (
 	"github.com/hutong-project/hutong/trust"
 )
 
-const own, foreign trust.Province = "330000", "310000"
+const (
+	own     trust.Province = "330000"
+	foreign trust.Province = "310000"
+)
 
 // The quota refills at unauthenticatedRate.
 func TestUnauthenticatedQuota(t *testing.T) {

@@ -86,7 +86,8 @@ func (a *Verifier) VerifyUpdate(ctx context.Context, tx *state.ReadTx, u registr
 // A leaf whose signature fails does not by itself reject the head: the province's log contains it, and refusing it would also block every
 // later revocation. It is stored as unverified and does not count. checkQuota bounds how much of that a province may publish.
 func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsedUpdate) (any, error) {
-	h, l := u.head, u.list
+	h := u.head
+	l := u.list
 	p, contradiction, err := a.verifyHead(tx, u)
 	if err != nil {
 		return nil, err
@@ -225,7 +226,9 @@ func tailOf(tx *state.ReadTx, u registry.Update, h *head.Document) (*tail, error
 	t := &tail{stage: stage, from: base.Size(), leaves: after(u, base)}
 	_, err = base.Extend(t.leaves, h.Log.Size, h.Log.Root)
 	if err != nil && stage.Staged != nil && u.From <= stage.Tree.Size() {
-		t.from, t.leaves, t.other = stage.Tree.Size(), after(u, stage.Tree), true
+		t.from = stage.Tree.Size()
+		t.leaves = after(u, stage.Tree)
+		t.other = true
 		_, err = stage.Tree.Extend(t.leaves, h.Log.Size, h.Log.Root)
 	}
 	return t, err

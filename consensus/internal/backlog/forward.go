@@ -43,7 +43,8 @@ func NewForwardLimiter() *ForwardLimiter {
 // state.ErrBusy.
 func (r *ForwardLimiter) Enter(ctx context.Context, w Write) (leave func(), err error) {
 	from := source{w.authority, w.rank()}
-	isFirst, isNext := r.count(from, 1) == 1, r.queue(&w)
+	isFirst := r.count(from, 1) == 1
+	isNext := r.queue(&w)
 	slots := r.acquire(ctx, isFirst && isNext, from.rank == smallRevocation && isNext)
 	r.dequeue(&w)
 	if slots == nil {

@@ -103,10 +103,13 @@ func (g *Limiter) enter(t *pendingWrite) (queued bool) {
 	if g.tryAdmit(t) { // waiting writes do not fit, or they would have been admitted
 		return false
 	}
-	writes, bytes, room := 0, 0, 2
+	writes := 0
+	bytes := 0
+	room := 2
 	for _, u := range g.queue {
 		if u.rank() == t.rank() && u.admitted.IsZero() {
-			writes, bytes = writes+1, bytes+u.bytes
+			writes = writes + 1
+			bytes = bytes + u.bytes
 			if u.authority == t.authority {
 				room = 1
 			}
@@ -183,7 +186,8 @@ func (g *Limiter) Confirmed() {
 // poll reads the confirmations unless it has just done so. The caller holds mu.
 func (g *Limiter) poll() {
 	if now := time.Now(); now.Sub(g.polled) >= pollInterval/2 {
-		g.polled, g.stale = now, false
+		g.polled = now
+		g.stale = false
 		g.window.advance(g.progress(), now)
 		g.release()
 	}
@@ -250,7 +254,8 @@ func (g *Limiter) Status() Status {
 	left := n.bytes
 	for _, t := range g.queue {
 		if t.admitted.IsZero() {
-			s.Waiting, left = s.Waiting+1, left+t.bytes
+			s.Waiting = s.Waiting + 1
+			left = left + t.bytes
 		}
 	}
 	if n.delivered > 0 {

@@ -29,7 +29,10 @@ func run(t *testing.T, test func(*testing.T, *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{p: Progress{Provinces: 32}}
 		f.Limiter = New(func() (p Progress) {
-			f.locked(func() { p, f.polls = f.p, f.polls+1 })
+			f.locked(func() {
+				p = f.p
+				f.polls = f.polls + 1
+			})
 			return p
 		})
 		test(t, f)
@@ -44,7 +47,10 @@ func (f *fixture) locked(fn func()) {
 
 func (f *fixture) write(w Write) error {
 	_, err := f.Do(context.Background(), w, func(context.Context) (r state.Reply, _ error) {
-		f.locked(func() { r.Receipts, f.log = []state.Receipt{{Leaf: uint64(len(f.log))}}, append(f.log, w) })
+		f.locked(func() {
+			r.Receipts = []state.Receipt{{Leaf: uint64(len(f.log))}}
+			f.log = append(f.log, w)
+		})
 		return r, nil
 	})
 	return err
@@ -56,7 +62,10 @@ func batch(authority string, number uint64, events int, status statuslog.Status)
 	return w
 }
 
-const revoked, valid = statuslog.StatusRevoked, statuslog.StatusValid
+const (
+	revoked = statuslog.StatusRevoked
+	valid   = statuslog.StatusValid
+)
 
 var bulk = batch("bulk", 0, 4096, revoked)
 
@@ -86,7 +95,8 @@ func TestFullWindowOpens(t *testing.T) {
 		"expired":      func(*fixture) { time.Sleep(expiry) },
 	} {
 		run(t, func(t *testing.T, f *fixture) {
-			first, second := f.write(bulk), f.write(bulk)
+			first := f.write(bulk)
+			second := f.write(bulk)
 			if first != nil || !errors.Is(second, state.ErrBusy) {
 				t.Fatalf("two large writes = %v, %v, want nil, busy", first, second)
 			}
@@ -99,7 +109,8 @@ func TestFullWindowOpens(t *testing.T) {
 			}
 			open(f)
 			time.Sleep(2 * pollInterval)
-			s, err := f.Status(), f.write(bulk)
+			s := f.Status()
+			err := f.write(bulk)
 			if s.Bytes != 0 || s.Drain != 0 || s.Refused != 2 || err != nil {
 				t.Errorf("%s: status %+v, write = %v, want no backlog, 2 refused, nil", name, s, err)
 			}
@@ -201,7 +212,8 @@ func TestSlowRaft(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		s, err := f.Status(), f.write(batch("a", 1, 1, revoked))
+		s := f.Status()
+		err := f.write(batch("a", 1, 1, revoked))
 		if s.Waiting != 20 || s.Refused != 10 || err != nil {
 			t.Errorf("status %+v, revocation = %v, want 20 waiting, 10 refused, nil", s, err)
 		}
@@ -212,10 +224,16 @@ func TestSlowRaft(t *testing.T) {
 func TestTwiceTheCapacity(t *testing.T) {
 	for _, events := range []int{1, 32, 4096} {
 		run(t, func(t *testing.T, f *fixture) {
-			const perWrite, writes = 50 * time.Millisecond, 2400
+			const (
+				perWrite = 50 * time.Millisecond
+				writes   = 2400
+			)
 			go func() {
 				for done, size := 0, 0; t.Context().Err() == nil; done = size {
-					f.locked(func() { f.p.Size, size = uint64(done), len(f.log) })
+					f.locked(func() {
+						f.p.Size = uint64(done)
+						size = len(f.log)
+					})
 					f.Confirmed()
 					select {
 					case <-time.After(max(time.Second, time.Duration(size-done)*perWrite)):

@@ -96,7 +96,8 @@ func (n *window) await(f flight) bool {
 	if n.progress.Provinces == 0 || f.leaf < n.progress.Size || n.logged[f.place] {
 		return false
 	}
-	n.flights, n.logged[f.place] = append(n.flights, f), true
+	n.flights = append(n.flights, f)
+	n.logged[f.place] = true
 	return true
 }
 
@@ -119,7 +120,8 @@ func (n *window) advance(p Progress, now time.Time) {
 		return true
 	})
 	if d.bytes > 0 {
-		n.deliveries, n.delivered = append(n.deliveries, d), n.delivered+d.bytes
+		n.deliveries = append(n.deliveries, d)
+		n.delivered = n.delivered + d.bytes
 		n.late = d.delay > horizon
 	}
 	for len(n.deliveries) > 0 && now.Sub(n.deliveries[0].at) >= horizon {

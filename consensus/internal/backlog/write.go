@@ -23,7 +23,8 @@ type Write struct {
 // Signed describes a batch that its authority has numbered and signed.
 func Signed(s *statuslog.SignedBatch) Write {
 	w := Unsigned(s.Authority, s.Events)
-	w.number, w.bytes = s.Number, signatureBytes+len(s.Raw)
+	w.number = s.Number
+	w.bytes = signatureBytes + len(s.Raw)
 	return w
 }
 

@@ -20,9 +20,11 @@ import (
 // last stored own head. Majorities on both sides would overlap too, but would slow down every publication to speed up a rare event at which
 // an operator is present.
 func (s *Recoverer) awaited(v *registry.View, responded map[trust.Province]bool, highest map[trust.Province]*head.Document) string {
-	since, then := "the beginning", (*national.Document)(nil)
+	since := "the beginning"
+	then := (*national.Document)(nil)
 	if own := v.Provinces[v.Own]; own != nil && own.Head != nil {
-		since, then = own.Head.Issued.String(), s.nationalList(v, own.Head.NationalList.Sequence)
+		since = own.Head.Issued.String()
+		then = s.nationalList(v, own.Head.NationalList.Sequence)
 	}
 	var missing []string
 	for _, code := range v.Codes() {
@@ -68,7 +70,8 @@ func (s *Recoverer) awaitedMirrors(v *registry.View) (names []string, waiting st
 		now.head = own.Head.Digest
 	}
 	if now != s.progress {
-		s.progress, s.progressAt = now, time.Now()
+		s.progress = now
+		s.progressAt = time.Now()
 	}
 	if names = s.cfg.Mirrors(v); len(names) > 0 && time.Since(s.progressAt) < mirrorTimeout {
 		waiting = fmt.Sprintf("waiting up to %s for the mirrors %s, which may have the last changes", mirrorTimeout, strings.Join(names, ", "))

@@ -80,7 +80,9 @@ func TestOnSelf(t *testing.T) {
 		"no samples after a jump":     {clockComparison{ahead: offsets{"a": 0}, known: true}, false, false},
 		"a non-voter":                 {clockComparison{ahead: offsets{"b": h, "c": h}}, false, true},
 	} {
-		c.q.self, c.q.voters, c.q.limit = "a", 3, 30*time.Second
+		c.q.self = "a"
+		c.q.voters = 3
+		c.q.limit = 30 * time.Second
 		if confirmed, contradicted := c.q.onSelf(); confirmed != c.confirmed || contradicted != c.contradicted {
 			t.Errorf("%s: onSelf() = %v, %v, want %v, %v", name, confirmed, contradicted, c.confirmed, c.contradicted)
 		}

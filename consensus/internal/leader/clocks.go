@@ -161,7 +161,9 @@ func (c *Clocks) readClocks(ctx context.Context, since time.Time) {
 // poll samples the clocks of all other members. It evaluates each response at once, so a dead member delays no result.
 func (c *Clocks) poll(ctx context.Context) {
 	transport.Poll(ctx, replica.Without(replica.IDs(c.core.Servers()), c.cfg.NodeID), func(ctx context.Context, id string) (clockResponse, error) {
-		sent, own := time.Now(), c.cfg.Clock() // read first, so that a jump during the call invalidates the sample
+		// read first, so that a jump during the call invalidates the sample
+		sent := time.Now()
+		own := c.cfg.Clock()
 		r, err := transport.Ask[clockResponse](ctx, c.core.Calls(), id, callClock, transport.Nothing{})
 		if err == nil {
 			c.samples.record(id, time.UnixMilli(r.UnixMilli), own, sent, time.Now())

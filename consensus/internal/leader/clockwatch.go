@@ -54,7 +54,8 @@ func (c *Clocks) judge() (confirmed bool) {
 // onSelf reports whether the samples confirm or contradict this node's clock; they may do neither. The tolerance is the full skew, as
 // in verdicts. A majority of all voters decides. Without one, a voter and the other provinces together contradict the clock.
 func (q *clockComparison) onSelf() (confirmed, contradicted bool) {
-	skew, against := 2*q.limit, 0
+	skew := 2 * q.limit
+	against := 0
 	for _, ahead := range q.ahead {
 		if ahead.Abs() > skew {
 			against++

@@ -120,7 +120,8 @@ func (s *signer) next(now time.Time) {
 	if now.Sub(s.last) >= 2*s.spacing {
 		s.spacings.Reset()
 	}
-	s.last, s.spacing = now, s.spacings.NextBackOff()
+	s.last = now
+	s.spacing = s.spacings.NextBackOff()
 }
 
 // due returns the key for the province's next head and the time until it is due. The key is nil if no head may be signed.
@@ -150,7 +151,8 @@ func (s *signer) due(tx *state.ReadTx, p *registry.Province) (*sm2sig.PrivateKey
 // untilOverdueChanges returns how long p's head stays right about which authorities are overdue, if no issuer heartbeat arrives. Other
 // issuer heartbeats wait for the next regular head.
 func untilOverdueChanges(p *registry.Province, now time.Time) time.Duration {
-	wait, published := time.Duration(math.MaxInt64), p.HeadHeartbeats()
+	wait := time.Duration(math.MaxInt64)
+	published := p.HeadHeartbeats()
 	if len(published) != len(p.OwnHeartbeats) {
 		return wait
 	}

@@ -63,7 +63,9 @@ type Events struct {
 // Append signs and appends events under an optional idempotency key. Concurrent calls for one authority share a batch with one number
 // and one signature. Refusals are returned in the reply.
 func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
-	authority, key, events := q.Authority, q.Key, q.Events
+	authority := q.Authority
+	key := q.Key
+	events := q.Events
 	if len(events) == 0 {
 		return state.Refusal(trust.Refuse(trust.Malformed, "no events"))
 	}
@@ -85,7 +87,8 @@ func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
 		flush:    func(all []*write) { o.flush(authority, partsOf(all)) },
 	}
 	if q.Number != 0 {
-		l.name, l.flush = fmt.Sprint(l.name, " ", q.Number), func(all []*write) { o.flushAs(authority, partsOf(all), q.Number) }
+		l.name = fmt.Sprint(l.name, " ", q.Number)
+		l.flush = func(all []*write) { o.flushAs(authority, partsOf(all), q.Number) }
 	}
 	return o.backlog.Do(ctx, backlog.Unsigned(authority, events), func(ctx context.Context) (state.Reply, error) { return o.proposer.queue.do(ctx, l, w) })
 }

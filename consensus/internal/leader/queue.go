@@ -54,7 +54,8 @@ type write struct {
 
 func finish(all []*write, reply state.Reply, err error) {
 	for _, w := range all {
-		w.reply, w.err = reply, err
+		w.reply = reply
+		w.err = err
 		close(w.done)
 	}
 }
@@ -77,7 +78,8 @@ func (q *queue) do(ctx context.Context, spec mergeGroup, w *write) (state.Reply,
 		return state.Reply{}, fmt.Errorf("%w: %v", state.ErrUnknownOutcome, ctx.Err())
 	}
 	l.waiting = slices.Delete(l.waiting, i, i+1)
-	q.queued, q.bytes = q.queued-1, q.bytes-w.size
+	q.queued = q.queued - 1
+	q.bytes = q.bytes - w.size
 	return state.Reply{}, fmt.Errorf("%w: still queued behind other writes: %v", state.ErrBusy, ctx.Err())
 }
 
@@ -105,7 +107,8 @@ func (q *queue) add(spec mergeGroup, w *write) (*mergeGroup, error) {
 	}
 	w.done = make(chan struct{})
 	l.waiting = append(l.waiting, w)
-	q.queued, q.bytes = q.queued+1, q.bytes+w.size
+	q.queued = q.queued + 1
+	q.bytes = q.bytes + w.size
 	return l, nil
 }
 
@@ -120,15 +123,20 @@ func (q *queue) next(l *mergeGroup) []*write {
 		}
 		return nil
 	}
-	n, items, size := 0, 0, 0
+	n := 0
+	items := 0
+	size := 0
 	for _, w := range l.waiting {
 		if n > 0 && (items+w.items > l.maxItems || size+w.size > l.maxBytes) {
 			break
 		}
-		n, items, size = n+1, items+w.items, size+w.size
+		n = n + 1
+		items = items + w.items
+		size = size + w.size
 	}
 	next := l.waiting[:n:n]
 	l.waiting = l.waiting[n:]
-	q.queued, q.bytes = q.queued-n, q.bytes-size
+	q.queued = q.queued - n
+	q.bytes = q.bytes - size
 	return next
 }

@@ -174,7 +174,8 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 	}
 	responded := map[trust.Province]bool{}
 	highest := map[trust.Province]*head.Document{}
-	dropped, truncated := "", ""
+	dropped := ""
+	truncated := ""
 	for _, t := range responses {
 		responded[t.Province] = responded[t.Province] || !t.Lagging
 		for _, raw := range t.Heads {
@@ -183,7 +184,8 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 				continue
 			}
 			if why, conflict := s.conflicting(v, h, highest[h.Province]); conflict {
-				f.Problem, f.Stuck = "two own heads conflict, so only a new epoch of the national list helps: "+why, true
+				f.Problem = "two own heads conflict, so only a new epoch of the national list helps: " + why
+				f.Stuck = true
 				return f
 			}
 			if underDroppedKey(v, h) && !slices.Contains(v.Recovering.Without, t.Province) {

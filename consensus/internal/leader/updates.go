@@ -34,7 +34,8 @@ func (b *updateBatcher) accepted(start time.Time) {
 
 func (b *updateBatcher) wait(ctx context.Context) error {
 	b.mu.Lock()
-	now, gap := time.Now(), min(max(b.took, updateGap), maxUpdateGap)
+	now := time.Now()
+	gap := min(max(b.took, updateGap), maxUpdateGap)
 	if since := now.Sub(b.release); since >= gap {
 		b.release = now
 	} else if since >= 0 {

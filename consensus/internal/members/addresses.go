@@ -72,7 +72,8 @@ func (a *addressBook) follow(dir *datadir.Dir, configured, agreed []raft.Server)
 	}
 	for _, s := range agreed {
 		id := string(s.ID)
-		now, was := next.Configured[id], a.stored.Configured[id]
+		now := next.Configured[id]
+		was := a.stored.Configured[id]
 		if m, ok := a.stored.Moved[id]; ok && m.From == s.Address {
 			next.Moved[id] = m
 		}
@@ -159,7 +160,8 @@ func (a *addressBook) wasMetAt(id string, at raft.ServerAddress) bool {
 // flush removes finished moves from the disk.
 func (a *addressBook) flush(dir *datadir.Dir) error {
 	a.mu.Lock()
-	dirty, stored := a.dirty, a.stored
+	dirty := a.dirty
+	stored := a.stored
 	a.dirty = false
 	a.mu.Unlock()
 	if !dirty {

@@ -17,7 +17,11 @@ import (
 
 // A configured address overrides the committed one only if it has changed.
 func TestAddressesOfTheConfiguration(t *testing.T) {
-	const a, b, c = "10.0.0.1:7101", "10.0.0.2:7101", "10.0.0.3:7101"
+	const (
+		a = "10.0.0.1:7101"
+		b = "10.0.0.2:7101"
+		c = "10.0.0.3:7101"
+	)
 	type start struct{ configured, agreed, want string }
 	for name, starts := range map[string][]start{
 		"nothing changes":                            {{a, a, a}, {a, a, a}},
@@ -49,7 +53,11 @@ func TestAddressesOfTheConfiguration(t *testing.T) {
 
 // Until a move is committed, a member is dialed where it was last seen. Only a member seen at its new address is moved.
 func TestWhereAMemberIsMet(t *testing.T) {
-	const from, to, other = "10.0.0.1:7101", "10.0.0.2:7101", "10.0.0.3:7101"
+	const (
+		from  = "10.0.0.1:7101"
+		to    = "10.0.0.2:7101"
+		other = "10.0.0.3:7101"
+	)
 	book := addressBook{stored: storedAddresses{Moved: map[string]move{"n1": {From: from, To: to}}}}
 	server := raft.Server{ID: "n1", Address: from}
 	for i, step := range []struct{ met, want raft.ServerAddress }{{"", to}, {from, from}, {other, from}, {to, to}} {

@@ -50,7 +50,9 @@ func (n *Peers) incarnationOf(id string) state.Incarnation {
 
 // decide returns the result for a hello whose sender has been authenticated. For since, see processes.observe.
 func (n *Peers) decide(h hello, since uint64) result {
-	own, known, at := n.cfg.Data.Identity(), n.incarnationOf(h.ID), raft.ServerAddress(h.Address)
+	own := n.cfg.Data.Identity()
+	known := n.incarnationOf(h.ID)
+	at := raft.ServerAddress(h.Address)
 	switch agreed, err := replica.Find(n.agreed(), h.ID); {
 	case h.Version != protocolVersion:
 		return resultf(statusUnknown, "%.64q uses cluster protocol %d, %s uses %d: install the same version of hutong on all nodes",

@@ -62,7 +62,8 @@ func (n *Peers) Run(ctx context.Context) error {
 
 // checkMembership performs a handshake with every other member and acts on the results. It returns the founders that have not noted this node.
 func (n *Peers) checkMembership(ctx context.Context) (unmet []string, err error) {
-	self, servers := n.cfg.NodeID, n.Servers()
+	self := n.cfg.NodeID
+	servers := n.Servers()
 	if n.records.Removed(self) {
 		return nil, excluded(replica.ExitRemoved, "%s was removed from the cluster", self)
 	}

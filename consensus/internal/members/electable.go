@@ -23,7 +23,8 @@ func (n *Peers) electable(ctx context.Context, id string) bool {
 }
 
 func (n *Peers) reachesMajority(ctx context.Context) bool {
-	voters, servers := n.core.Voters(), n.Servers()
+	voters := n.core.Voters()
+	servers := n.Servers()
 	reached := transport.Poll(ctx, replica.Without(voters, n.cfg.NodeID), func(_ context.Context, id string) (result, error) {
 		s, _ := replica.Find(servers, id)
 		_, _, res, err := n.dial(s.Address, forCheck, checkTimeout)

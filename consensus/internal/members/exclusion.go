@@ -43,7 +43,8 @@ var errApart = errors.New("this node does not participate in its cluster")
 // countVotes evaluates the results of a membership check. It returns the exit code on which a majority of the voters agrees, or else whether the node
 // stays apart. Members that are unreachable or undecided abstain.
 func countVotes(self string, voters []string, results map[string]result) (exitCode int, apart bool) {
-	accepting, excluding := 0, map[int]int{}
+	accepting := 0
+	excluding := map[int]int{}
 	for _, id := range voters {
 		if res, ok := results[id]; id == self || (ok && res.Status.accepts()) {
 			accepting++

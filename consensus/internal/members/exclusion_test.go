@@ -10,7 +10,14 @@ import (
 
 // Only a majority of the voters stops a node. An excluded node participates only if a majority, including itself, accepts it.
 func TestCountVotes(t *testing.T) {
-	const yes, no, twin, elsewhere, later, silent = statusAccepted, statusRemoved, statusDuplicate, statusElsewhere, statusLater, 99
+	const (
+		yes       = statusAccepted
+		no        = statusRemoved
+		twin      = statusDuplicate
+		elsewhere = statusElsewhere
+		later     = statusLater
+		silent    = 99
+	)
 	for _, test := range []struct {
 		name    string
 		answers []status // of n2, n3, …; this node is n1
@@ -32,7 +39,8 @@ func TestCountVotes(t *testing.T) {
 		{"three of five exclude", []status{no, no, no, yes}, replica.ExitRemoved, false},
 		{"two of four exclude", []status{no, no, yes}, 0, true},
 	} {
-		voters, answers := []string{"n1"}, map[string]result{}
+		voters := []string{"n1"}
+		answers := map[string]result{}
 		for i, a := range test.answers {
 			id := "n" + string(rune('2'+i))
 			voters = append(voters, id)

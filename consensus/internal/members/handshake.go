@@ -193,7 +193,8 @@ func (n *Peers) dial(to raft.ServerAddress, p purpose, timeout time.Duration) (_
 		}
 	}()
 	conn.SetDeadline(time.Now().Add(timeout))
-	ours, since := n.hello(p), n.processes.now()
+	ours := n.hello(p)
+	since := n.processes.now()
 	err = roundTrip(conn, ours, &theirs)
 	switch known := n.incarnationOf(want); {
 	case err != nil:

@@ -282,7 +282,8 @@ func (m *Manager) remove(ctx context.Context, id string, force bool) error {
 // state.ErrNoLeader, so that the request is retried on the next leader.
 func (m *Manager) releaseVoter(ctx context.Context, id string, force bool) error {
 	rest := replica.Without(m.core.Voters(), id)
-	reachable, want := len(m.monitor.reports(ctx, rest)), replica.Majority(rest)
+	reachable := len(m.monitor.reports(ctx, rest))
+	want := replica.Majority(rest)
 	switch {
 	case len(rest) == 0:
 		return trust.Refuse(trust.NoQuorum, "%s is the last voter", id)

@@ -129,7 +129,9 @@ func (m *Monitor) Members(ctx context.Context) (all []Info) {
 	servers := m.core.Servers()
 	pending := make(chan []NodeHealth, 1)
 	go func() { pending <- m.health(ctx) }()
-	reports, health, registrations := m.reports(ctx, replica.IDs(servers)), <-pending, m.records.Registrations()
+	reports := m.reports(ctx, replica.IDs(servers))
+	health := <-pending
+	registrations := m.records.Registrations()
 	for _, s := range servers {
 		id := string(s.ID)
 		r, reachable := reports[id]

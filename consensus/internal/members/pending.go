@@ -36,7 +36,8 @@ func (u *pendingConns) enter(conn net.Conn) {
 func (u *pendingConns) note(w waiting) (oldest net.Conn) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	first, own := 0, 0
+	first := 0
+	own := 0
 	for i, o := range u.conns {
 		if o.from == w.from {
 			if own == 0 {

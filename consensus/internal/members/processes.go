@@ -51,7 +51,8 @@ func (p *processes) record(id string, seen process) {
 		p.runs = map[string][]run{}
 	}
 	p.sightings++
-	others, r := p.runs[id], run{process: seen, first: p.sightings}
+	others := p.runs[id]
+	r := run{process: seen, first: p.sightings}
 	if at := slices.IndexFunc(others, func(o run) bool { return o.process == seen }); at >= 0 {
 		r = others[at]
 		r.returned = r.returned || at < len(others)-1

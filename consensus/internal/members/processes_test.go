@@ -6,7 +6,10 @@ import "testing"
 
 // Duplicate processes are distinguished from restarts.
 func TestProcesses(t *testing.T) {
-	a, b, c, d := process{1}, process{2}, process{3}, process{4}
+	a := process{1}
+	b := process{2}
+	c := process{3}
+	d := process{4}
 	for _, test := range []struct {
 		name string
 		seen []process
@@ -47,7 +50,8 @@ func TestProcesses(t *testing.T) {
 // A node that was frozen while another restarted completes its handshakes with both runs in any order.
 func TestStalledHandshakesAreNoDuplicate(t *testing.T) {
 	var p processes
-	old, restarted := process{1}, process{2}
+	old := process{1}
+	restarted := process{2}
 	p.observe("n1", old, p.now())
 	frozen := p.now()
 	for i := range 3 {

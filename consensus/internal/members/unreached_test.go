@@ -17,7 +17,9 @@ import (
 
 // The logged remedy matches the handshake error, over real TLS.
 func TestRemedyFitsTheReason(t *testing.T) {
-	ca, n1, n2 := consensustest.NewCA(), transport.NodeURI(consensustest.Own, "n1"), transport.NodeURI(consensustest.Own, "n2")
+	ca := consensustest.NewCA()
+	n1 := transport.NodeURI(consensustest.Own, "n1")
+	n2 := transport.NodeURI(consensustest.Own, "n2")
 	expired := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
 	for _, test := range []struct {
 		name        string
@@ -52,7 +54,8 @@ func talk(t *testing.T, members []raft.Server, own, theirs transport.Credentials
 		t.Cleanup(func() { port.Close() })
 		return port
 	}
-	near, far := open(0, own, members), open(1, theirs, members[1:])
+	near := open(0, own, members)
+	far := open(1, theirs, members[1:])
 	go func() {
 		if conn, err := far.Accept(); err == nil {
 			_, _ = conn.Read(make([]byte, 1))

@@ -79,7 +79,8 @@ func (a *Agreement) withholds() bool {
 // update calls change under the lock and refreshes the views that depend on it.
 func (a *Agreement) update(change func()) {
 	a.mu.Lock()
-	withheld, split := a.withheld, a.split
+	withheld := a.withheld
+	split := a.split
 	change()
 	a.mu.Unlock()
 	a.core.publisher.Show()

@@ -57,7 +57,8 @@ func (a *Agreement) DecidedAt(index uint64) (state.Decided, error) {
 func (a *Agreement) Run(ctx context.Context) error {
 	var last time.Time
 	for {
-		changed, interval := a.core.source.Changed(), a.core.cfg.CompareEvery
+		changed := a.core.source.Changed()
+		interval := a.core.cfg.CompareEvery
 		if a.withholds() {
 			interval = min(interval, minInterval)
 		}
@@ -80,7 +81,8 @@ func (a *Agreement) Compare(ctx context.Context, index uint64) {
 	if err != nil || own.Index == 0 {
 		return
 	}
-	matching, firstMismatch := 0, Latest
+	matching := 0
+	firstMismatch := Latest
 	for _, theirs := range a.Poll(ctx, voters, own) {
 		switch mine, err := a.DecidedAt(theirs.Index); {
 		case err != nil || mine.Index != theirs.Index:
@@ -130,7 +132,8 @@ func (a *Agreement) resolve(ctx context.Context, voters []string, index uint64) 
 	}
 	digests := a.Poll(ctx, voters, own)
 	digests[a.core.cfg.NodeID] = own
-	groups, opponent := map[state.Digest][]string{}, ""
+	groups := map[state.Digest][]string{}
+	opponent := ""
 	for _, id := range slices.Sorted(slices.Values(voters)) {
 		if d := digests[id]; d.Index == index {
 			groups[d.Digest] = append(groups[d.Digest], id)
@@ -174,13 +177,16 @@ func (a *Agreement) firstDifference(ctx context.Context, id string, differs stat
 		}
 		switch {
 		case err != nil:
-			exact, same = false, differs.Index
+			exact = false
+			same = differs.Index
 		case own.Index <= same: // no entry in between has a digest
 			same = middle
 		case theirs.Index != own.Index: // the other node no longer stores it
-			exact, same = false, middle
+			exact = false
+			same = middle
 		case theirs.Digest == own.Digest:
-			exact, same = true, middle
+			exact = true
+			same = middle
 		default:
 			differs = own
 		}

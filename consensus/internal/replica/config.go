@@ -145,7 +145,8 @@ func (c *Config) Fill() error {
 	for _, m := range c.Members {
 		require(m.ID != "" && m.Address != "", "Members: %q at %q, want an id and an address", m.ID, m.Address)
 		require(!seen[m.ID] && !seen[m.Address], "Members: %q at %q is listed twice", m.ID, m.Address)
-		seen[m.ID], seen[m.Address] = true, true
+		seen[m.ID] = true
+		seen[m.Address] = true
 	}
 	require(slices.Contains(IDs(c.Servers()), c.NodeID), "NodeID: %q is not among the %d members", c.NodeID, len(c.Members))
 	require(c.HeartbeatTimeout >= 10*time.Millisecond && c.ElectionTimeout >= c.HeartbeatTimeout,

@@ -101,7 +101,8 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 }
 
 func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
-	batch, changed := f.core.store.NewBatch(), false
+	batch := f.core.store.NewBatch()
+	changed := false
 	for i, l := range logs {
 		switch {
 		case l.Index <= f.machine.AppliedIndex():

@@ -75,7 +75,9 @@ func (s *sink) ID() string { return s.meta.ID }
 // Write unpacks the next part of an archive.
 func (s *sink) Write(b []byte) (int, error) {
 	if s.incoming == nil {
-		s.incoming, s.since, s.logged = s.of.store.Receive(), time.Now(), time.Now()
+		s.incoming = s.of.store.Receive()
+		s.since = time.Now()
+		s.logged = time.Now()
 		s.of.replace(s.in("receiving"))
 		s.of.log.Info("receiving a snapshot: the leader's log no longer has the entries that this node lacks", "entry", s.meta.Index)
 	}

@@ -17,7 +17,10 @@ import (
 )
 
 // Raft's keys for the current term and the term of the last vote.
-var keyCurrentTerm, keyVoteTerm = []byte("CurrentTerm"), []byte("LastVoteTerm")
+var (
+	keyCurrentTerm = []byte("CurrentTerm")
+	keyVoteTerm    = []byte("LastVoteTerm")
+)
 
 // number returns the value of a key, or 0 if it is not set.
 func number(s raft.StableStore, key []byte) (uint64, error) {

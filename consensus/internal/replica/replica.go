@@ -56,7 +56,8 @@ type Replica struct {
 // New returns a replica with nothing open. cfg must be filled.
 func New(cfg Config) *Replica {
 	r := &Replica{cfg: cfg, calls: transport.NewEndpoint(cfg.Calls, cfg.Link), slots: make(chan struct{}, MaxInFlight)}
-	r.supervisor, r.agreement = newSupervisor(r), newAgreement(r)
+	r.supervisor = newSupervisor(r)
+	r.agreement = newAgreement(r)
 	r.source, r.publisher = state.NewSource(cfg.Own, r.agreement.show)
 	return r
 }

@@ -39,7 +39,9 @@ func sizeOf(l *raft.Log) entrySize { return entrySize{l.Index, int64(len(l.Data)
 func (r *retention) applied(logs []*raft.Log) error {
 	for _, l := range logs {
 		e := sizeOf(l)
-		r.entries, r.bytes, r.fresh = append(r.entries, e), r.bytes+e.bytes, r.fresh+e.bytes
+		r.entries = append(r.entries, e)
+		r.bytes = r.bytes + e.bytes
+		r.fresh = r.fresh + e.bytes
 	}
 	step := r.limit / retentionSteps
 	if r.fresh < step {
@@ -56,7 +58,8 @@ func (r *retention) applied(logs []*raft.Log) error {
 	}
 	over := r.bytes > r.limit-step
 	for len(r.entries) > 1 && (r.bytes > r.limit-step || r.entries[0].index < first) {
-		r.bytes, r.entries = r.bytes-r.entries[0].bytes, r.entries[1:]
+		r.bytes = r.bytes - r.entries[0].bytes
+		r.entries = r.entries[1:]
 	}
 	if !over || r.entries[0].index <= first {
 		return nil
@@ -77,10 +80,12 @@ func (r *retention) scan() error {
 		} else if err != nil {
 			return err
 		}
-		older, r.bytes = append(older, sizeOf(&l)), r.bytes+sizeOf(&l).bytes
+		older = append(older, sizeOf(&l))
+		r.bytes = r.bytes + sizeOf(&l).bytes
 	}
 	slices.Reverse(older)
-	r.entries, r.scanned = slices.Insert(r.entries, 0, older...), true
+	r.entries = slices.Insert(r.entries, 0, older...)
+	r.scanned = true
 	return nil
 }
 
@@ -137,10 +142,12 @@ func (s *pins) advance(read *raft.Log, log raft.LogStore) {
 		if p.moved.IsZero() || read.Index != p.index+1 {
 			continue
 		}
-		p.index, p.budget = read.Index, p.budget+sizeOf(read).bytes
+		p.index = read.Index
+		p.budget = p.budget + sizeOf(read).bytes
 		if !p.caughtUp {
 			last, _ := log.LastIndex() // from memory
-			p.moved, p.caughtUp = time.Now(), read.Index >= last
+			p.moved = time.Now()
+			p.caughtUp = read.Index >= last
 		}
 	}
 }

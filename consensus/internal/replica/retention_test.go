@@ -17,7 +17,10 @@ import (
 
 // Eight times the limit passes through a real file, with restarts. Entries remain while the state cannot be synced.
 func TestLogFileStaysSmall(t *testing.T) {
-	const limit, entries = 3 << 19, 64
+	const (
+		limit   = 3 << 19
+		entries = 64
+	)
 	path := filepath.Join(t.TempDir(), "log.db")
 	file, err := raftlog.Open(path)
 	if err != nil {
@@ -65,7 +68,10 @@ func TestLogFileStaysSmall(t *testing.T) {
 }
 
 func TestPins(t *testing.T) {
-	const snapshot, last = 100, 1000
+	const (
+		snapshot = 100
+		last     = 1000
+	)
 	log := raft.NewInmemStore()
 	_ = log.StoreLog(&raft.Log{Index: last})
 	for name, c := range map[string]struct {

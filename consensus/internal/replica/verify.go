@@ -57,7 +57,8 @@ func (r *Replica) VerifyLeader(ctx context.Context) error {
 
 // acceptedSince reports whether a majority of the voters has accepted a heartbeat of the same term that is not older than want.
 func (r *Replica) acceptedSince(want heartbeatStamp) bool {
-	voters, votes := r.Voters(), 0
+	voters := r.Voters()
+	votes := 0
 	for _, id := range voters {
 		last, _ := r.accepted.Load(id)
 		if got, _ := last.(heartbeatStamp); id == r.cfg.NodeID || (got.term == want.term && got.calls >= want.calls) {

@@ -35,7 +35,8 @@ func (p *progress) follow(log state.Log) {
 		}
 	}
 	if p.tree == nil || p.Epoch != log.Epoch || p.tree.Size() > log.Tree.Size() {
-		p.Epoch, p.tree = log.Epoch, statuslog.NewTree()
+		p.Epoch = log.Epoch
+		p.tree = statuslog.NewTree()
 	}
 }
 

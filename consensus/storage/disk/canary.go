@@ -139,7 +139,8 @@ func (c *Canary) begin(now time.Time) {
 func (c *Canary) end(begun time.Time, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.begun, c.last = time.Time{}, err
+	c.begun = time.Time{}
+	c.last = err
 	if err == nil {
 		c.took = time.Since(begun)
 	}

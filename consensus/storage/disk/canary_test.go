@@ -25,7 +25,8 @@ type fault struct {
 func watch(t *testing.T, f fault) (at time.Duration, doubt string, err error) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		start, release := time.Now(), make(chan struct{})
+		start := time.Now()
+		release := make(chan struct{})
 		fs := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind != errorfs.OpFileSync {
 				return nil

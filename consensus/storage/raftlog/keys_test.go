@@ -10,7 +10,8 @@ import (
 )
 
 func TestLargeEntriesAreWrittenOnce(t *testing.T) {
-	path, data := filepath.Join(t.TempDir(), "log.db"), bytes.Repeat([]byte{7}, 200<<10)
+	path := filepath.Join(t.TempDir(), "log.db")
+	data := bytes.Repeat([]byte{7}, 200<<10)
 	l := open(t, path)
 	const entries = 10
 	for index := range uint64(entries) {

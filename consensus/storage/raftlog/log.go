@@ -114,7 +114,8 @@ func (l *Log) loadEnd() error {
 	if len(record.Data) != 12 {
 		return disk.Damaged(l.path, fmt.Errorf("the record of its last entry has %d bytes, want 12", len(record.Data)))
 	}
-	last, sum := binary.BigEndian.Uint64(record.Data), binary.BigEndian.Uint32(record.Data[8:])
+	last := binary.BigEndian.Uint64(record.Data)
+	sum := binary.BigEndian.Uint32(record.Data[8:])
 	if last > 0 {
 		if err := l.read(last, &entry); errors.Is(err, raft.ErrLogNotFound) {
 			return disk.Damaged(l.path, fmt.Errorf("its last entry, %d, is missing", last))
@@ -207,8 +208,10 @@ func (l *Log) store(entries []*raft.Log, last uint64) error {
 	for _, e := range entries {
 		encrypted := *e // the caller still uses e
 		sum = checksum(e)
-		encrypted.Index, encrypted.Extensions = keyOf(e.Index), extension(sum)
-		stored, size = append(stored, &encrypted), size+len(e.Data)
+		encrypted.Index = keyOf(e.Index)
+		encrypted.Extensions = extension(sum)
+		stored = append(stored, &encrypted)
+		size = size + len(e.Data)
 	}
 	if size > padAbove {
 		stored = appendPadding(stored, last)

@@ -22,7 +22,8 @@ import (
 func TestDamagedLog(t *testing.T) {
 	path, content := sample(t, 5)
 	const high = 6
-	refused, tried := 0, 0
+	refused := 0
+	tried := 0
 	random := rand.New(rand.NewPCG(7, 7))
 	page := os.Getpagesize()
 	for at := range content {

@@ -35,9 +35,11 @@ func (r *recent) add(entries []*raft.Log) {
 	defer r.mu.Unlock()
 	for _, e := range entries {
 		if n := len(r.entries); n > 0 && r.entries[n-1].Index+1 != e.Index {
-			r.entries, r.bytes = nil, 0
+			r.entries = nil
+			r.bytes = 0
 		}
-		r.entries, r.bytes = append(r.entries, *e), r.bytes+len(e.Data)
+		r.entries = append(r.entries, *e)
+		r.bytes = r.bytes + len(e.Data)
 		for len(r.entries) > recentEntries || r.bytes > recentBytes {
 			r.dropFirst()
 		}

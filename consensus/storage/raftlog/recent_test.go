@@ -34,7 +34,8 @@ func TestCacheAgreesWithFile(t *testing.T) {
 		}
 		for index := range l.last.Load() + 5 {
 			var got, want raft.Log
-			err, wantErr := l.GetLog(index, &got), l.read(index, &want)
+			err := l.GetLog(index, &got)
+			wantErr := l.read(index, &want)
 			if err != wantErr || got.Term != want.Term || !bytes.Equal(got.Data, want.Data) {
 				t.Fatalf("step %d: entry %d has term %d, %v; the file has term %d, %v", term, index, got.Term, err, want.Term, wantErr)
 			}

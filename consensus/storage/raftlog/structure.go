@@ -163,7 +163,8 @@ func (s *structure) elements(name string, part func(from, n uint64) ([]byte, err
 	if err != nil {
 		return err
 	}
-	kind, count := le.Uint16(head[8:]), uint64(le.Uint16(head[10:]))
+	kind := le.Uint16(head[8:])
+	count := uint64(le.Uint16(head[10:]))
 	if (kind != branchPage && kind != leafPage) || (kind == branchPage && count == 0) {
 		return fmt.Errorf("%s is of kind %d with %d elements", name, kind, count)
 	}
@@ -171,15 +172,18 @@ func (s *structure) elements(name string, part func(from, n uint64) ([]byte, err
 	if err != nil {
 		return err
 	}
-	keys, children := make([][]byte, count), make([]uint64, count)
+	keys := make([][]byte, count)
+	children := make([]uint64, count)
 	for i := range count {
 		e := table[i*element:]
 		from := pageHeader + i*element
-		pos, length := uint64(le.Uint32(e)), uint64(le.Uint32(e[4:]))
+		pos := uint64(le.Uint32(e))
+		length := uint64(le.Uint32(e[4:]))
 		if kind == branchPage {
 			children[i] = le.Uint64(e[8:])
 		} else {
-			pos, length = uint64(le.Uint32(e[4:])), uint64(le.Uint32(e[8:]))
+			pos = uint64(le.Uint32(e[4:]))
+			length = uint64(le.Uint32(e[8:]))
 			if err := s.value(name, part, le.Uint32(e), from+pos+length, uint64(le.Uint32(e[12:])), depth); err != nil {
 				return err
 			}

@@ -150,7 +150,8 @@ func (d *digestReader) eachFile(f func(name string, content io.Reader) error) er
 		if _, err := io.ReadFull(d, entry); err != nil {
 			return err
 		}
-		name, size := string(entry[:n]), binary.BigEndian.Uint64(entry[n:])
+		name := string(entry[:n])
+		size := binary.BigEndian.Uint64(entry[n:])
 		if size > math.MaxInt64 {
 			return fmt.Errorf("a file of %d bytes", size)
 		}

@@ -170,7 +170,8 @@ func damage(err error) error {
 	}
 	path := "the state"
 	if info := pebble.ExtractDataCorruptionInfo(err); info != nil {
-		path, err = info.Path, info.Details
+		path = info.Path
+		err = info.Details
 	}
 	return disk.Damaged(path, err)
 }

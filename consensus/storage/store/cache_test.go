@@ -80,7 +80,8 @@ func TestPeekReadsOneDataBlock(t *testing.T) {
 	if err := b.Commit(); err != nil {
 		t.Fatal(err)
 	}
-	v, found := settled(t, s), 0
+	v := settled(t, s)
+	found := 0
 	asked, _ := blocksRead(s, func() {
 		for position := uint64(parts - 1); position < parts; position -= 2 { // downwards, or Pebble would step instead of seeking
 			err := v.Peek(PartKey("310000", position, 0), func([]byte) error {

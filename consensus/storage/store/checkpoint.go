@@ -52,7 +52,8 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 // inspect reads the applied index and the values of keys without modifying the checkpoint.
 func (c *Checkpoint) inspect(keys [][]byte) error {
 	o := optionsOf(c.store)
-	o.ReadOnly, o.CacheSize = true, 1<<20
+	o.ReadOnly = true
+	o.CacheSize = 1 << 20
 	db, err := pebble.Open(c.dir, o)
 	if err != nil {
 		return err
@@ -86,7 +87,8 @@ func (c *Checkpoint) measure() error {
 		}
 		size += uint64(2+len(name)+8) + uint64(info.Size())
 	}
-	c.names, c.head.Size = names, size
+	c.names = names
+	c.head.Size = size
 	return nil
 }
 

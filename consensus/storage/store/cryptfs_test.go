@@ -155,7 +155,8 @@ func TestTamperingIsRefusedByName(t *testing.T) {
 	}
 	for _, kind := range []string{".sst", ".log", "MANIFEST-"} {
 		path := newest[kind]
-		changed, plain := content(mem, path), content(d.FS(), path)
+		changed := content(mem, path)
+		plain := content(d.FS(), path)
 		if secret := []byte("a secret key"); bytes.Contains(changed, secret) || !bytes.Contains(plain, secret) {
 			t.Errorf("%s: want a key in its plaintext and none on the disk", path)
 		}

@@ -14,7 +14,8 @@ func TestEachStepFails(t *testing.T) {
 	archive := runArchiveBytes(t)
 	for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
 		c := &checker{t: t}
-		hits, ended := 0, 0
+		hits := 0
+		ended := 0
 		for k := 1; ; k++ {
 			l := newDiskRun(archive, func(l *diskRun, op consensustest.Op) consensustest.Fault {
 				l.mu.Lock()

@@ -168,7 +168,8 @@ func ReadChecked(fs vfs.FS, path string, limit int64) ([]byte, error) {
 	if n < 0 || b[n] != '\n' || b[len(b)-1] != '\n' {
 		return nil, disk.Damaged(path, errors.New("it does not end with its checksum"))
 	}
-	content, got := b[:n], string(b[n+1:len(b)-1])
+	content := b[:n]
+	got := string(b[n+1 : len(b)-1])
 	if want := fmt.Sprintf("%08x", crc32.Checksum(content, castagnoli)); got != want {
 		return nil, disk.Damaged(path, fmt.Errorf("its content has the checksum %s, want %q", want, got))
 	}
@@ -188,7 +189,8 @@ func CopyDir(fs vfs.FS, from, to string, skip func(name string) bool) error {
 		if skip != nil && skip(name) {
 			continue
 		}
-		source, target := fs.PathJoin(from, name), fs.PathJoin(to, name)
+		source := fs.PathJoin(from, name)
+		target := fs.PathJoin(to, name)
 		info, err := fs.Stat(source)
 		if err != nil {
 			return fmt.Errorf("copying %s: %w", source, err)

@@ -21,7 +21,8 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err erro
 	var w *sstable.Writer
 	finish := func() {
 		if w != nil {
-			err, w = cmp.Or(err, w.Close()), nil
+			err = cmp.Or(err, w.Close())
+			w = nil
 		}
 	}
 	f(func(key, value []byte) {

@@ -13,7 +13,10 @@ import (
 
 // With all events in the last level, looking up an absent subject reads no data block, except for rare false positives of the filter.
 func TestAbsentSubjectsReadNoData(t *testing.T) {
-	const subjects, asked = 20_000, 2_000
+	const (
+		subjects = 20_000
+		asked    = 2_000
+	)
 	s, err := Open(Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

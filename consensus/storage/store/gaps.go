@@ -37,7 +37,9 @@ func checkGaps(s *Store, dir string) error {
 		return nil
 	}
 	o := optionsOf(s)
-	o.FS, o.ReadOnly, o.CacheSize = withoutLogs{o.FS}, true, 1<<20
+	o.FS = withoutLogs{o.FS}
+	o.ReadOnly = true
+	o.CacheSize = 1 << 20
 	tables, err := pebble.Open(dir, o)
 	if err != nil {
 		return err

@@ -109,8 +109,10 @@ func (s *Store) Install(in *Incoming) error {
 		return err
 	}
 	s.mu.Lock()
-	old, oldPath := s.db, s.path(s.number)
-	s.db, s.number = in.db, in.number
+	old := s.db
+	oldPath := s.path(s.number)
+	s.db = in.db
+	s.number = in.number
 	s.restored++
 	s.mu.Unlock()
 	s.durable.Store(in.head.Index)
@@ -155,7 +157,8 @@ func checkRestored(db *pebble.DB, head Header) error {
 
 // unpack extracts the archive and syncs its files. It does not change CURRENT.
 func (in *Incoming) unpack(r io.Reader) error {
-	fs, dir := in.store.cfg.FS, in.store.path(in.number)
+	fs := in.store.cfg.FS
+	dir := in.store.path(in.number)
 	head, archive, err := openArchive(r)
 	if err != nil {
 		return err

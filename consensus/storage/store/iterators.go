@@ -64,9 +64,11 @@ func (v *View) seek(prefix []byte, onlyFirst bool, f func(key, value []byte) err
 	if prefix[0] == tableLeaf {
 		pool = &v.leaves
 	}
-	s, pooled := pool.lock(), true
+	s := pool.lock()
+	pooled := true
 	if s == nil {
-		s, pooled = new(slot), false
+		s = new(slot)
+		pooled = false
 	} else {
 		defer s.mu.Unlock()
 	}

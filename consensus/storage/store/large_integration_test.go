@@ -18,7 +18,8 @@ import (
 // Pebble v2.1.7 charges its memtables to the cache (DB.newMemTable). A cache that is smaller than they are keeps no block.
 func TestSmallCacheStillCaches(t *testing.T) {
 	cfg := openAt(t, vfs.NewMem()).cfg
-	cfg.FS, cfg.Cache = vfs.NewMem(), 8<<20
+	cfg.FS = vfs.NewMem()
+	cfg.Cache = 8 << 20
 	s, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +47,10 @@ func TestSmallCacheStillCaches(t *testing.T) {
 
 // One filter for this many keys would be larger than a shard, and every look-up would read it again.
 func TestFiltersStayInTheCache(t *testing.T) {
-	const events, asked = 1_800_000, 1000
+	const (
+		events = 1_800_000
+		asked  = 1000
+	)
 	s := openWithSmallShards(t)
 	subject := func(n uint64) (s trust.Subject) {
 		binary.BigEndian.PutUint64(s[:], n*(math.MaxUint64/(2*events)))
@@ -63,7 +67,8 @@ func TestFiltersStayInTheCache(t *testing.T) {
 	v := settled(t, s)
 	ask := func() {
 		for i := range uint64(asked) {
-			n, found := i*(2*events/asked)+i%2, uint64(0)
+			n := i*(2*events/asked) + i%2
+			found := uint64(0)
 			err := v.ScanPrefix(EventPrefix("310000", 1, subject(n)), func(_, _ []byte) error {
 				found++
 				return nil
@@ -111,7 +116,8 @@ func TestLargeValuesDoNotSlowOtherKeys(t *testing.T) {
 
 // A snapshot of 200,000 events is sent and received in constant memory.
 func TestArchiveInConstantMemory(t *testing.T) {
-	from, to := openAt(t, Disk, t.TempDir()), openAt(t, Disk, t.TempDir())
+	from := openAt(t, Disk, t.TempDir())
+	to := openAt(t, Disk, t.TempDir())
 	value := bytes.Repeat([]byte("x"), 120)
 	random := rand.New(rand.NewPCG(1, 1))
 	for index := uint64(1); index <= 200; index++ {

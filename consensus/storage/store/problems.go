@@ -56,7 +56,8 @@ func listenerOf(s *Store) *pebble.EventListener {
 		BackgroundError: func(err error) {
 			s.problems.note(func(t *Problems) {
 				t.BackgroundErrors++
-				t.LastError, t.ErrorAt = err.Error(), time.Now()
+				t.LastError = err.Error()
+				t.ErrorAt = time.Now()
 			})
 			s.cfg.Logger.Error("the state's background work failed", "error", err)
 			if s.cfg.Background != nil {

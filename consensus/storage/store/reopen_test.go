@@ -71,7 +71,8 @@ func TestCrashWhileOpeningAgain(t *testing.T) {
 // Each start flushes one more table, so some start finds a compaction due.
 func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem, running := vfs.NewMem(), int64(0)
+		mem := vfs.NewMem()
+		running := int64(0)
 		for index := uint64(1); index <= 6; index++ {
 			fs := consensustest.HoldCompactions(mem)
 			release := time.AfterFunc(time.Second, func() { close(fs.Proceed) }) // when all goroutines are blocked

@@ -132,7 +132,8 @@ func (s *Store) load() error {
 	if err != nil {
 		return fmt.Errorf("opening the state in %s: %w", s.path(number), err)
 	}
-	s.db, s.number = newHandle(db), number
+	s.db = newHandle(db)
+	s.number = number
 	if err := s.finishOpen(fresh); err != nil {
 		db.Close()
 		return fmt.Errorf("opening the state in %s: %w", cfg.Dir, err)
@@ -287,7 +288,8 @@ func openDB(s *Store, number uint64, verify bool) (db *pebble.DB, err error) {
 	path := s.path(number)
 	defer func() {
 		if p := recover(); p != nil { // Pebble panics on some corrupt files
-			db, err = nil, disk.Damaged(path, fmt.Errorf("opening it: %v", p))
+			db = nil
+			err = disk.Damaged(path, fmt.Errorf("opening it: %v", p))
 		}
 	}()
 	if verify {

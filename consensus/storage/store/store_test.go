@@ -167,7 +167,8 @@ func TestCrashKeepsIndexAndDataTogether(t *testing.T) {
 }
 
 func TestArchiveRoundTrip(t *testing.T) {
-	from, to := openAt(t, vfs.NewMem()), openAt(t, vfs.NewMem())
+	from := openAt(t, vfs.NewMem())
+	to := openAt(t, vfs.NewMem())
 	for i := range uint64(200) {
 		write(t, from, i+1, NationalKey(i), EventKey("310000", 1, trust.Subject{byte(i)}, "police", i, 0))
 	}
@@ -203,7 +204,8 @@ func TestArchiveRoundTrip(t *testing.T) {
 
 // Restore rejects truncated, modified and foreign archives and leaves the state unchanged.
 func TestRestoreRefuses(t *testing.T) {
-	from, to := openAt(t, vfs.NewMem()), openAt(t, vfs.NewMem())
+	from := openAt(t, vfs.NewMem())
+	to := openAt(t, vfs.NewMem())
 	for i := range uint64(20) {
 		write(t, from, i+1, NationalKey(i))
 	}

@@ -23,7 +23,8 @@ func (b *Batch) SetUnindexed(key []byte) {
 		b.flushUnindexed(true)
 	}
 	if cap(k.data)-len(k.data) <= len(key) { // append grows a large slice by only a quarter
-		k.data, k.order = slices.Grow(k.data, 2*len(k.data)), slices.Grow(k.order, 2*len(k.order))
+		k.data = slices.Grow(k.data, 2*len(k.data))
+		k.order = slices.Grow(k.order, 2*len(k.order))
 	}
 	b.wrote[key[0]] = true
 	k.order = append(k.order, binary.BigEndian.Uint64(key[kindPrefix:])>>offsetBits<<offsetBits|uint64(len(k.data)))
@@ -50,5 +51,6 @@ func (b *Batch) flushUnindexed(indexed bool) {
 			b.err = op.Finish()
 		}
 	}
-	k.data, k.order = k.data[:0], k.order[:0]
+	k.data = k.data[:0]
+	k.order = k.order[:0]
 }

@@ -10,8 +10,10 @@ import (
 
 func TestUnindexedKeysKeepTheirOrderWithDeletions(t *testing.T) {
 	key := func(n byte) []byte { return EventKey("310000", 1, trust.Subject{n}, "A", 1<<(8*n), 0) }
-	s, want := openAt(t, vfs.NewMem()), openAt(t, vfs.NewMem())
-	unindexed, plain := s.NewBatch(), want.NewBatch()
+	s := openAt(t, vfs.NewMem())
+	want := openAt(t, vfs.NewMem())
+	unindexed := s.NewBatch()
+	plain := want.NewBatch()
 	for b, set := range map[*Batch]func([]byte){unindexed: unindexed.SetUnindexed, plain: func(k []byte) { plain.Set(k, nil) }} {
 		set(key(5))
 		set(key(1))

@@ -14,7 +14,11 @@ import (
 
 // Ports are allocated in blocks below the ephemeral range (32768 and up on Linux). A process owns a block while it listens on its first
 // port. This matters because several programs allocate concurrently, and a node may bind its port much later.
-const firstPort, lastPort, portsOfBlock = 20000, 32000, 20
+const (
+	firstPort    = 20000
+	lastPort     = 32000
+	portsOfBlock = 20
+)
 
 var ports struct {
 	sync.Mutex

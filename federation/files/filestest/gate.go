@@ -104,7 +104,8 @@ func (g *Gate) collect() error {
 	}
 	seen := map[string]bool{}
 	for _, e := range entries {
-		name, path := e.Name(), filepath.Join(g.cfg.From, e.Name())
+		name := e.Name()
+		path := filepath.Join(g.cfg.From, e.Name())
 		seen[name] = !g.cfg.Move
 		if g.seen[name] || !e.Type().IsRegular() || strings.HasPrefix(name, ".") {
 			continue
@@ -156,9 +157,11 @@ func (g *Gate) advance(p *fileInTransit) (done bool, err error) {
 		p.wait--
 		return false, nil
 	}
-	flag, part := os.O_APPEND, p.data
+	flag := os.O_APPEND
+	part := p.data
 	if !p.begun {
-		flag, part = os.O_CREATE|os.O_EXCL, p.data[:len(p.data)/2]
+		flag = os.O_CREATE | os.O_EXCL
+		part = p.data[:len(p.data)/2]
 	}
 	f, err := os.OpenFile(filepath.Join(g.cfg.To, p.name), os.O_WRONLY|flag, 0o644)
 	if errors.Is(err, fs.ErrExist) || (p.begun && errors.Is(err, fs.ErrNotExist)) {
@@ -167,6 +170,8 @@ func (g *Gate) advance(p *fileInTransit) (done bool, err error) {
 		return false, err
 	}
 	_, err = f.Write(part)
-	done, p.begun, p.data = p.begun, true, p.data[len(part):]
+	done = p.begun
+	p.begun = true
+	p.data = p.data[len(part):]
 	return done, errors.Join(err, f.Close())
 }

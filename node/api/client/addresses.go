@@ -100,11 +100,13 @@ func (f fence) admits(scheme, base string) bool {
 // learn replaces the learnt addresses by those of a list. A list gives no address more trust than its source has, and only the caller's
 // own addresses are sources. The caller holds b.mu.
 func (b *book) learn(source *address, list api.AddressList, now time.Time) {
-	fromNode, expires := source.isNode(), time.Unix(int64(list.Expires), 0)
+	fromNode := source.isNode()
+	expires := time.Unix(int64(list.Expires), 0)
 	if !source.given || !expires.After(now) || (!fromNode && b.fromNode && b.expires.After(now)) {
 		return
 	}
-	b.fromNode, b.expires = fromNode, now.Add(min(expires.Sub(now), api.AddressListLifetime))
+	b.fromNode = fromNode
+	b.expires = now.Add(min(expires.Sub(now), api.AddressListLifetime))
 	named := list.Addresses
 	rand.Shuffle(len(named), func(i, j int) { named[i], named[j] = named[j], named[i] }) // equal addresses share the clients
 	slices.SortStableFunc(named, func(x, y api.Address) int {                            // the limit drops far mirrors first
@@ -116,7 +118,8 @@ func (b *book) learn(source *address, list api.AddressList, now time.Time) {
 			continue
 		}
 		a := cmp.Or(find(b.all, n.URL), &address{base: n.URL})
-		a.untrusted, a.region = n.Mirror || !fromNode, n.Region
+		a.untrusted = n.Mirror || !fromNode
+		a.region = n.Region
 		all = append(all, a)
 	}
 	// Known addresses keep their order, so that the client stays with the one that it uses.

@@ -74,7 +74,9 @@ func FuzzFence(f *testing.F) {
 }
 
 func TestDiscovery(t *testing.T) {
-	seed, node, mirror := newNode(t), newNode(t), newMirror(t)
+	seed := newNode(t)
+	node := newNode(t)
+	mirror := newMirror(t)
 	seed.with(func() { seed.list.Self.Region = "330000" })
 	seed.names(time.Hour, api.Address{URL: node.URL, Region: "330000"}, api.Address{URL: mirror.URL, Mirror: true, Region: "330100"})
 	c := open(t, Config{Discover: loopback, Region: "330100"}, seed)

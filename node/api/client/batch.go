@@ -150,7 +150,9 @@ func (b *batch) sendTo(ctx context.Context, a *address, r request) error {
 		}
 		q := lineQuality(response)
 		if q.replaces(l.quality) {
-			l.response, l.quality, l.final = rest, q, b.client.book.single() || q.final()
+			l.response = rest
+			l.quality = q
+			l.final = b.client.book.single() || q.final()
 		}
 		err = b.client.book.weigh(a, q)
 		if outcome == nil || q.grade == lacking {

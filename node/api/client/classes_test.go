@@ -73,13 +73,16 @@ func invoke(ctx context.Context, c *Client, name string) {
 // TestEveryCallIsClassified observes where each call goes: after a response was lost, and after a refusal without effect.
 func TestEveryCallIsClassified(t *testing.T) {
 	mirror := newSite(t, api.Responder{Mirror: true, Fresh: true, Region: "330100"})
-	first, second := newSite(t, api.Responder{Fresh: true, Region: "330101"}), newSite(t, api.Responder{Fresh: true, Region: "330200"})
+	first := newSite(t, api.Responder{Fresh: true, Region: "330101"})
+	second := newSite(t, api.Responder{Fresh: true, Region: "330200"})
 	mirror.does(resets)
 	second.does(resets)
 	reaches := func(name string) (toMirror, toSecond bool) {
 		c := openAt(t, Config{Region: "330100"}, MirrorPrefix+mirror.URL, first.URL, second.URL)
 		defer c.Close()
-		m, f, s := mirror.called(), first.contacts(), second.called()
+		m := mirror.called()
+		f := first.contacts()
+		s := second.called()
 		invoke(t.Context(), c, name)
 		if first.contacts() == f {
 			t.Errorf("%s sent nothing", name)

@@ -125,7 +125,9 @@ func NewTransport() *http.Transport {
 	if standard, ok := http.DefaultTransport.(*http.Transport); ok { // a program may have replaced it
 		t = standard.Clone()
 	}
-	t.MaxIdleConns, t.MaxIdleConnsPerHost, t.Proxy = 512, 512, nil
+	t.MaxIdleConns = 512
+	t.MaxIdleConnsPerHost = 512
+	t.Proxy = nil
 	return t
 }
 
@@ -189,7 +191,9 @@ func verifyRequest(path, token string, in verdict.Request) request {
 	case in.HolderName+in.HolderNumber != "": // proxies log URLs
 		r.contentType, r.body = verifyForm(in, kind)
 	default:
-		r.path, r.contentType, r.body = path+"?"+api.VerifyURLQuery(in), kind, bytes.NewReader([]byte(in.Credential))
+		r.path = path + "?" + api.VerifyURLQuery(in)
+		r.contentType = kind
+		r.body = bytes.NewReader([]byte(in.Credential))
 	}
 	return r
 }
@@ -305,7 +309,8 @@ func (c *Client) Raw(ctx context.Context, path string) ([]byte, error) {
 
 // Ready reports whether the node is ready, with the result of each check as text.
 func (c *Client) Ready(ctx context.Context) (ready bool, text string, err error) {
-	a, r := c.book.first(), request{path: "/readyz?verbose"}
+	a := c.book.first()
+	r := request{path: "/readyz?verbose"}
 	resp, err := c.send(ctx, a, r)
 	if err != nil {
 		return false, "", err

@@ -44,7 +44,8 @@ func TestClient(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	p, c, tokens := serve(t, ctx)
-	own, operated := p.Issuers[0], p.Issuers[1]
+	own := p.Issuers[0]
+	operated := p.Issuers[1]
 
 	good, handle := own.Issue()
 	v, err := c.Verify(ctx, verdict.Request{Credential: good})

@@ -44,7 +44,8 @@ func Example() {
 // An authority revokes a credential. The key makes it safe to repeat the call, and the receipt's index makes the node answer from a
 // state that includes the revocation.
 func ExampleClient_PushEventsOnce() {
-	n, ctx := startNode(), context.Background()
+	n := startNode()
+	ctx := context.Background()
 	defer n.stop()
 
 	c, err := client.New(n.address, client.Config{HTTP: &http.Client{Timeout: time.Minute}})
@@ -52,7 +53,8 @@ func ExampleClient_PushEventsOnce() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	key, events := client.NewKey(), api.Events{Authority: n.authority, Events: []api.Event{{Handle: n.handle, Status: "revoked"}}}
+	key := client.NewKey()
+	events := api.Events{Authority: n.authority, Events: []api.Event{{Handle: n.handle, Status: "revoked"}}}
 	receipt, err := client.WhileBusy(ctx, func() (api.Receipt, error) { return c.PushEventsOnce(ctx, n.token, key, events) })
 	if err != nil {
 		log.Fatal(err)
@@ -95,7 +97,8 @@ func startNode() exampleNode {
 	defer cancel()
 	dir := trusttest.Must(os.MkdirTemp("", "client"))
 	p := trusttest.Must(sample.Open(ctx, sample.Config{Dir: filepath.Join(dir, "data"), Issuers: 1}))
-	issuer, tokens := p.Issuers[0], filepath.Join(dir, "access.yaml")
+	issuer := p.Issuers[0]
+	tokens := filepath.Join(dir, "access.yaml")
 	credential, handle := issuer.Issue()
 	n := exampleNode{
 		credential:    credential,
@@ -105,7 +108,8 @@ func startNode() exampleNode {
 		operatorToken: trusttest.Must(access.AddOperatorToken(tokens, "operator")),
 	}
 	server := httptest.NewServer(apitest.ServerOf(p, trusttest.Must(access.OpenTokens(tokens))))
-	n.address, n.stop = server.URL, func() {
+	n.address = server.URL
+	n.stop = func() {
 		server.Close()
 		if err := errors.Join(p.Close(), os.RemoveAll(dir)); err != nil {
 			log.Fatal(err)

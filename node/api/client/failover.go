@@ -137,13 +137,16 @@ func (f *failover) goesOn(a *address, unsent bool, err error) bool {
 	p, refused := errors.AsType[*ProblemError](err)
 	switch {
 	case errors.Is(err, errNotFresh):
-		f.lacking, f.nodesNext, f.onlyFresh = true, true, true
+		f.lacking = true
+		f.nodesNext = true
+		f.onlyFresh = true
 		return true
 	case errors.Is(err, errLacking):
 		if f.book.isNode(a) {
 			f.lackingNodes++
 		}
-		f.lacking, f.nodesNext = true, true
+		f.lacking = true
+		f.nodesNext = true
 		return f.lackingNodes < 2 // if two nodes lack it, the province does
 	case refused && !f.concernsAddress(p.Problem):
 		return f.lacking

@@ -44,7 +44,9 @@ func TestVerifyFailsOver(t *testing.T) {
 	for name, fail := range failures {
 		t.Run(name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {
-				a, b, good := newMirror(t), newMirror(t), newMirror(t)
+				a := newMirror(t)
+				b := newMirror(t)
+				good := newMirror(t)
 				cfg := Config{ProbeTimeout: 5 * hasty}
 				running := near(t, cfg, a, b, good)
 				fail(a)
@@ -69,7 +71,8 @@ func TestCallThatHangsGetsHalfOfTheTime(t *testing.T) {
 
 func TestSlowCallIsNotRepeated(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		slow, other := newNode(t), newNode(t)
+		slow := newNode(t)
+		other := newNode(t)
 		slow.does(func(w http.ResponseWriter, r *http.Request) {
 			for before := slow.contacts(); slow.contacts() < before+2 && r.Context().Err() == nil; { // until the client has probed twice
 				<-time.After(hasty)
@@ -105,7 +108,8 @@ func TestStaleEverywhere(t *testing.T) {
 		s.does(judges(verdict.Indeterminate, verdict.StaleHead))
 	}
 	verifies(t, near(t, Config{}, sites...), verdict.Indeterminate)
-	mirror, nodes := sites[1].called(), sites[2].called()+sites[3].called()+sites[4].called()
+	mirror := sites[1].called()
+	nodes := sites[2].called() + sites[3].called() + sites[4].called()
 	if mirror != 0 || nodes != 2 {
 		t.Errorf("the client went on to %d mirrors and %d nodes, want two nodes", mirror, nodes)
 	}
@@ -124,7 +128,9 @@ func TestRefusalDoesNotEndTheWaitForASlowAddress(t *testing.T) {
 func TestPrefersNearAndFresh(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		in := func(region string, fresh bool) *site { return newSite(t, api.Responder{Region: region, Fresh: fresh}) }
-		far, city, cutOff := in("330200", true), in("330100", true), in("330106", false)
+		far := in("330200", true)
+		city := in("330100", true)
+		cutOff := in("330106", false)
 		verifies(t, open(t, Config{Region: "330106"}, far, cutOff, city), verdict.Valid)
 		if city.called() != 1 {
 			t.Error("the fresh address in the caller's city was not chosen")
@@ -141,18 +147,23 @@ func TestPrefersNearAndFresh(t *testing.T) {
 
 func TestRecoveredAddressIsUsedAgain(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		own, other := newMirror(t), newNode(t)
+		own := newMirror(t)
+		other := newNode(t)
 		c := near(t, Config{ProbeTimeout: 10 * hasty}, own, other)
 		own.with(func() { own.hung = true })
 		eventually(t, c, func() bool { return other.called() > 0 })
-		own.with(func() { own.hung, own.calls = false, nil })
+		own.with(func() {
+			own.hung = false
+			own.calls = nil
+		})
 		eventually(t, c, func() bool { return own.called() > 0 })
 	})
 }
 
 func TestFreshnessComesWithTheVerdict(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		mirror, node := newMirror(t), newNode(t).does(judges(verdict.Invalid))
+		mirror := newMirror(t)
+		node := newNode(t).does(judges(verdict.Invalid))
 		running := open(t, Config{ProbeTimeout: time.Second}, mirror, node)
 		verifies(t, running, verdict.Valid)
 		time.Sleep(time.Hour)
@@ -173,7 +184,8 @@ func TestFreshnessComesWithTheVerdict(t *testing.T) {
 }
 
 func TestBestResponseIfNoneIsFresh(t *testing.T) {
-	valid, invalid := says(200, notFresh(verdict.Valid)), says(200, notFresh(verdict.Invalid))
+	valid := says(200, notFresh(verdict.Valid))
+	invalid := says(200, notFresh(verdict.Invalid))
 	for name, c := range map[string]struct {
 		sites []http.HandlerFunc
 		want  verdict.Result
@@ -190,7 +202,8 @@ func TestBestResponseIfNoneIsFresh(t *testing.T) {
 
 // While a whole province is cut off, a verification must not go to every mirror.
 func TestAddressThatIsKnownNotToBeFreshIsNotAskedNext(t *testing.T) {
-	a, b := newMirror(t).does(says(200, notFresh(verdict.Valid))), newMirror(t).does(says(200, notFresh(verdict.Valid)))
+	a := newMirror(t).does(says(200, notFresh(verdict.Valid)))
+	b := newMirror(t).does(says(200, notFresh(verdict.Valid)))
 	c := open(t, Config{}, a, b)
 	verifies(t, c, verdict.Valid)
 	verifies(t, c, verdict.Valid)
@@ -259,7 +272,8 @@ func TestLiveCodeIsSpentOnce(t *testing.T) {
 				})
 			}, 0},
 		} {
-			first, second := newNode(t), newNode(t)
+			first := newNode(t)
+			second := newNode(t)
 			client := near(t, Config{}, first, second)
 			client.Close() // a connection that has just died would leave the outcome unknown
 			c.fail(first)
@@ -301,7 +315,9 @@ func TestBatchFailsOver(t *testing.T) {
 			}
 		})
 	}
-	good, texts, want := batchSite(false), []string{"a", "old", "b", "late", "fatal", "c"}, ""
+	good := batchSite(false)
+	texts := []string{"a", "old", "b", "late", "fatal", "c"}
+	want := ""
 	for n, text := range texts {
 		want += fmt.Sprintf(`{"line":%d,"id":%q,"verdict":%s}`+"\n", n+1, text, bytes.TrimSpace(verdictJSON(verdict.Valid)))
 	}

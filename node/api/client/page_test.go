@@ -51,7 +51,8 @@ func TestProgramsOfThePage(t *testing.T) {
 	run := func(program string, args ...string) string {
 		t.Helper()
 		c := exec.CommandContext(t.Context(), program, args...)
-		c.Dir, c.Env = dir, append(os.Environ(), "GOWORK=off")
+		c.Dir = dir
+		c.Env = append(os.Environ(), "GOWORK=off")
 		out, err := c.CombinedOutput()
 		if err != nil {
 			t.Fatalf("running %s: %v\n%s", program, err, out)
@@ -60,7 +61,8 @@ func TestProgramsOfThePage(t *testing.T) {
 	}
 	run("go", "build", "-buildvcs=false", "-o", "bin/", "./...")
 
-	ctx, folder := t.Context(), t.TempDir()
+	ctx := t.Context()
+	folder := t.TempDir()
 	f := trusttest.Must(nodetest.Start(ctx, nodetest.Plan{
 		Sockets: true,
 		Dir:     t.TempDir(),

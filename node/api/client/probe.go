@@ -28,7 +28,8 @@ func (b *book) probe(a *address, now time.Time) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), probeLimit*b.probeTimeout)
-	a.probing, b.probes[a] = now, cancel
+	a.probing = now
+	b.probes[a] = cancel
 	go func() {
 		list, trip, err := b.fetch(ctx, a)
 		closed := errors.Is(ctx.Err(), context.Canceled)
@@ -48,7 +49,8 @@ func (b *book) probe(a *address, now time.Time) {
 func (b *book) record(a *address, list api.AddressList, trip time.Duration, err error) {
 	switch status := statusOf(err); {
 	case err == nil:
-		a.self, a.region = &list.Self, cmp.Or(list.Self.Region, a.region)
+		a.self = &list.Self
+		a.region = cmp.Or(list.Self.Region, a.region)
 		if b.locates() {
 			a.trip = min(trip, cmp.Or(a.trip+a.trip/2, trip)) // one slow probe does not make an address far
 		}
@@ -68,7 +70,10 @@ func (b *book) record(a *address, list api.AddressList, trip time.Duration, err 
 }
 
 func (b *book) set(a *address, h health, err error) {
-	a.health, a.err, a.checked, a.due = h, err, time.Now(), time.Time{}
+	a.health = h
+	a.err = err
+	a.checked = time.Now()
+	a.due = time.Time{}
 	if h != fresh {
 		a.due = a.checked.Add(recheckBad * b.probeTimeout)
 	} else if a.given && !b.fence.empty() {

@@ -56,7 +56,8 @@ func callFor[T any](ctx context.Context, c *Client, r request, qualityOf func(*T
 		}
 		q := qualityOf(&got)
 		if q.replaces(kept) {
-			out, kept = got, q
+			out = got
+			kept = q
 		}
 		err = c.book.weigh(a, q)
 		if r.again == harmless {
@@ -100,7 +101,8 @@ func (c *Client) readAt(ctx context.Context, a *address, r request) ([]byte, err
 
 // download sends r to the first node and copies the response body to w.
 func download(ctx context.Context, c *Client, r request, w io.Writer) (n int64, err error) {
-	r.to, r.again = firstNode, ifUnsent
+	r.to = firstNode
+	r.again = ifUnsent
 	err = c.do(ctx, r, func(ctx context.Context, a *address) error {
 		body, err := c.open(ctx, a, r)
 		if err != nil {

@@ -63,7 +63,9 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	s.mu.Lock()
-	handle, list, delay := s.handle, s.list, s.delay
+	handle := s.handle
+	list := s.list
+	delay := s.delay
 	if r.Header.Get("Authorization") != "" {
 		s.tokens++
 	}
@@ -111,7 +113,8 @@ func (s *site) contacts() (n int) {
 // names sets the site's address list.
 func (s *site) names(lifetime time.Duration, all ...api.Address) *site {
 	return s.with(func() {
-		s.list.Expires, s.list.Addresses = trust.TimeOf(time.Now().Add(lifetime)), append([]api.Address{}, all...)
+		s.list.Expires = trust.TimeOf(time.Now().Add(lifetime))
+		s.list.Addresses = append([]api.Address{}, all...)
 	})
 }
 

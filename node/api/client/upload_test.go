@@ -34,7 +34,8 @@ func TestMovingUploadIsNotAbandoned(t *testing.T) {
 	}{"a slow line": {1000, 0}, "buffers that drain slowly": {1_000_000, 45 * time.Second}} {
 		t.Run(name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {
-				first, second := newNode(t), newNode(t)
+				first := newNode(t)
+				second := newNode(t)
 				first.does(func(w http.ResponseWriter, r *http.Request) {
 					time.Sleep(c.answer)
 					judges(verdict.Valid)(w, r)
@@ -75,7 +76,8 @@ func (c *deadLine) Close() error {
 
 func TestStalledUpload(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		dead, good := newNode(t), newNode(t)
+		dead := newNode(t)
+		good := newNode(t)
 		dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 			conn, err := network.Dial(ctx, address)
 			if err != nil || !strings.HasSuffix(dead.URL, address) {

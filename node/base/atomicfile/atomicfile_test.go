@@ -44,7 +44,8 @@ func TestReplace(t *testing.T) {
 
 func TestFailedWriteAndCrashLeaveOnlyTheOldFile(t *testing.T) {
 	dir := t.TempDir()
-	path, failure := filepath.Join(dir, "report"), errors.New("the source failed")
+	path := filepath.Join(dir, "report")
+	failure := errors.New("the source failed")
 	var temporary string
 	for _, step := range []struct {
 		text string

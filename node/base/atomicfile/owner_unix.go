@@ -22,7 +22,8 @@ func keepOwner(f *os.File, path string) error {
 	if err != nil {
 		return err
 	}
-	from, to := now.Sys().(*syscall.Stat_t), was.Sys().(*syscall.Stat_t)
+	from := now.Sys().(*syscall.Stat_t)
+	to := was.Sys().(*syscall.Stat_t)
 	if from.Uid != to.Uid || from.Gid != to.Gid {
 		if err := f.Chown(int(to.Uid), int(to.Gid)); err != nil {
 			return err

@@ -27,7 +27,8 @@ type Entry struct {
 func Entries() (all []Entry, faults []error) {
 	for name, text := range sources {
 		entries, bad := parse(name, text)
-		all, faults = append(all, entries...), append(faults, bad...)
+		all = append(all, entries...)
+		faults = append(faults, bad...)
 	}
 	return all, faults
 }
@@ -62,10 +63,12 @@ func pairs(text string) iter.Seq2[int, Entry] {
 			if line, rest, _ = strings.Cut(rest, "\n"); line == "" || line[0] == '#' {
 				continue
 			}
-			first, e := number, Entry{}
+			first := number
+			e := Entry{}
 			if en, ok := strings.CutPrefix(line, "en "); ok && strings.HasPrefix(rest, "zh ") {
 				line, rest, _ = strings.Cut(rest[len("zh "):], "\n")
-				e.EN, e.ZH = Key(en), strings.TrimSpace(line)
+				e.EN = Key(en)
+				e.ZH = strings.TrimSpace(line)
 				number++
 			}
 			if !yield(first, e) {
@@ -89,7 +92,8 @@ func parse(name, text string) (entries []Entry, faults []error) {
 
 // formats parses both texts. It reports whether the entry is well formed.
 func (e Entry) formats() (en, zh format, ok bool) {
-	en, zh = parseFormat(e.EN), parseFormat(e.ZH)
+	en = parseFormat(e.EN)
+	zh = parseFormat(e.ZH)
 	return en, zh, e.EN != "" && e.ZH != "" && sameVerbs(en, zh)
 }
 
@@ -149,7 +153,8 @@ func (v verb) kind() byte {
 var verbSyntax = regexp.MustCompile(`%%|%([-+#0-9.]*)(?:\[([0-9]+)\])?[a-zA-Z]`)
 
 func parseFormat(text string) (f format) {
-	from, argument := 0, 0
+	from := 0
+	argument := 0
 	literal := func(to int) { f.literals = append(f.literals, strings.ReplaceAll(text[from:to], "%%", "%")) }
 	for _, m := range verbSyntax.FindAllStringSubmatchIndex(text, -1) {
 		letter := text[m[1]-1]
@@ -161,7 +166,8 @@ func parseFormat(text string) (f format) {
 			argument, _ = strconv.Atoi(text[m[4]:m[5]]) // an overflow yields a number that no argument has
 		}
 		literal(m[0])
-		f.verbs, from = append(f.verbs, verb{argument, text[m[2]:m[3]], letter}), m[1]
+		f.verbs = append(f.verbs, verb{argument, text[m[2]:m[3]], letter})
+		from = m[1]
 	}
 	literal(len(text))
 	return f

@@ -90,13 +90,15 @@ func TestCatalogue(t *testing.T) {
 	}
 	for _, e := range entries {
 		f := parseFormat(e.EN)
-		text, values := f.literals[0], []string{}
+		text := f.literals[0]
+		values := []string{}
 		for n, v := range f.verbs {
 			value := fmt.Sprint(7100 + v.argument)
 			if v.letter == 'q' {
 				value = `"` + value + `"`
 			}
-			text, values = text+value+f.literals[n+1], append(values, value)
+			text = text + value + f.literals[n+1]
+			values = append(values, value)
 		}
 		got := ZH.Message(text)
 		if got == text && e.EN != e.ZH && letters(text) > 0 {

@@ -122,7 +122,8 @@ func (x *index) translate(text string) string {
 	var out strings.Builder
 	s := search{index: x, steps: maxSteps}
 	for line := range strings.Lines(text) {
-		core, key := strings.TrimSpace(line), Key(line)
+		core := strings.TrimSpace(line)
+		key := Key(line)
 		zh, ok := x.fixed[key]
 		if !ok {
 			best := s.line(core)
@@ -160,7 +161,8 @@ func (s *search) line(text string) reading {
 		return reading{text: text}
 	}
 	s.steps -= lineCost + len(text)
-	s.candidates, s.seen = nil, map[string]reading{}
+	s.candidates = nil
+	s.seen = map[string]reading{}
 	for _, p := range s.patterns {
 		if strings.Contains(text, p.longest) {
 			s.candidates = append(s.candidates, p)
@@ -193,9 +195,11 @@ func (s *search) read(text string) reading {
 			continue
 		}
 		s.steps--
-		left, rest := reading{text: separators[text[:2]]}, text[2:]
+		left := reading{text: separators[text[:2]]}
+		rest := text[2:]
 		if i > 0 { // the separator stays with the rest, since an entry may start with one
-			left, rest = s.read(text[:i]), text[i:]
+			left = s.read(text[:i])
+			rest = text[i:]
 		}
 		right := s.read(rest)
 		best.consider(reading{left.text + right.text, left.letters + right.letters})
@@ -213,7 +217,8 @@ func (s *search) match(p *pattern, rest string, args []string, best *reading) {
 		}
 		return
 	}
-	next, end := p.en.literals[n+1], 0
+	next := p.en.literals[n+1]
+	end := 0
 	if n == len(p.en.verbs)-1 {
 		end = max(0, len(rest)-len(next))
 	}
@@ -246,7 +251,8 @@ func (f format) fits(n int, arg string) bool {
 
 // isClause reports whether punctuation sets verb n off from the sentence, so that it can hold a whole message.
 func (f format) isClause(n int) bool {
-	before, after := strings.TrimSpace(f.literals[n]), strings.TrimSpace(f.literals[n+1])
+	before := strings.TrimSpace(f.literals[n])
+	after := strings.TrimSpace(f.literals[n+1])
 	return (before == "" || strings.ContainsAny(before[len(before)-1:], ":;,(]")) && (after == "" || strings.ContainsAny(after[:1], ":;,.()"))
 }
 
@@ -260,7 +266,8 @@ func balanced(text string) bool { return (strings.Count(text, `"`)-strings.Count
 
 // fill returns the Chinese of p with its arguments, or the zero reading if the match is accidental.
 func (s *search) fill(p *pattern, args []string) reading {
-	out, values := reading{p.zh.literals[0], p.letters}, map[int]string{}
+	out := reading{p.zh.literals[0], p.letters}
+	values := map[int]string{}
 	for n, v := range p.en.verbs {
 		r := reading{text: args[n]}
 		if v.kind() == 's' {

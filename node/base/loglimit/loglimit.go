@@ -128,6 +128,8 @@ func (s *seen) allow(about string, now time.Time) (emit bool, omitted int) {
 	if omitted == 0 { // the condition is new, or had cleared
 		w.pauses.Reset()
 	}
-	w.from, w.pause, w.omitted = now, w.pauses.NextBackOff(), 0
+	w.from = now
+	w.pause = w.pauses.NextBackOff()
+	w.omitted = 0
 	return true, omitted
 }

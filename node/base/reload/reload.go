@@ -38,14 +38,16 @@ func NewWatch(paths ...string) *Watch { return &Watch{paths: paths, seen: make([
 // Changed reports whether a file has changed, appeared or vanished since the last call. The first call reports true. The error names the
 // first file that is missing or out of reach; changed is valid then too. Call it before reading the files, or a write in between is lost.
 func (w *Watch) Changed() (changed bool, err error) {
-	changed, w.started = !w.started, true
+	changed = !w.started
+	w.started = true
 	for i, path := range w.paths {
 		var now stamp
 		info, statErr := os.Stat(path)
 		if statErr == nil {
 			now = stamp{info.ModTime(), info.Size(), info.Mode()}
 		}
-		changed, err = changed || now != w.seen[i], cmp.Or(err, statErr)
+		changed = changed || now != w.seen[i]
+		err = cmp.Or(err, statErr)
 		w.seen[i] = now
 	}
 	return changed, err

@@ -112,7 +112,8 @@ func TestLife(t *testing.T) {
 			} else {
 				m = newManager(t, fmt.Sprintf("@hutong-notify-%d-%d", os.Getpid(), time.Now().UnixNano()))
 			}
-			m.env["WATCHDOG_USEC"], m.env["WATCHDOG_PID"] = "60000", fmt.Sprint(pid)
+			m.env["WATCHDOG_USEC"] = "60000"
+			m.env["WATCHDOG_PID"] = fmt.Sprint(pid)
 			s := m.connect()
 			opened := s.Starting()
 			m.want("STATUS=opening the registry\nEXTEND_TIMEOUT_USEC=30000000")
@@ -135,7 +136,8 @@ func TestReadyAfterCheck(t *testing.T) {
 	m := inFolder(t)
 	m.env["WATCHDOG_USEC"] = "90000"
 	s := m.connect()
-	asked, answers := make(chan struct{}), make(chan error)
+	asked := make(chan struct{})
+	answers := make(chan error)
 	serve(t, s, func(ctx context.Context) error {
 		select {
 		case asked <- struct{}{}:
@@ -180,7 +182,9 @@ func TestHungCheck(t *testing.T) {
 	m := inFolder(t)
 	m.env["WATCHDOG_USEC"] = "30000"
 	s := m.connect()
-	hang, hung, calls := make(chan struct{}), make(chan struct{}), 0
+	hang := make(chan struct{})
+	hung := make(chan struct{})
+	calls := 0
 	serve(t, s, func(context.Context) error {
 		calls++
 		if calls == 2 {

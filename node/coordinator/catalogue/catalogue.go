@@ -104,7 +104,8 @@ func (h *handler) types(c *route.Call) error {
 
 // read returns the types that each member issues. It omits a member whose list has become unreadable.
 func (h *handler) read(v *registry.View, editions map[trust.Province]listVersion) map[trust.Province][]string {
-	byMember, kept := map[trust.Province][]string{}, map[listVersion][]string{}
+	byMember := map[trust.Province][]string{}
+	kept := map[listVersion][]string{}
 	for code, e := range editions {
 		types, known := h.issued[e]
 		if !known {
@@ -113,7 +114,8 @@ func (h *handler) read(v *registry.View, editions map[trust.Province]listVersion
 				continue
 			}
 		}
-		byMember[code], kept[e] = types, types
+		byMember[code] = types
+		kept[e] = types
 	}
 	h.issued = kept
 	return byMember
@@ -143,7 +145,8 @@ func namesOf(n *national.Document) api.CredentialTypes {
 
 // survey joins the catalogue with the types that each member issues.
 func survey(v *registry.View, issued map[trust.Province][]string) api.CredentialTypes {
-	out, issuers := namesOf(v.National), map[string][]trust.Province{}
+	out := namesOf(v.National)
+	issuers := map[string][]trust.Province{}
 	for _, p := range v.National.Provinces {
 		if p.Status == national.Withdrawn {
 			continue
@@ -185,7 +188,8 @@ func kindOf(name api.Sentence, types []api.CredentialType) api.NationwideKind {
 	kind := api.NationwideKind{Name: name, Types: []string{}, IssuedIn: []trust.Province{}}
 	for _, t := range types {
 		if t.Nationwide == name.ZH {
-			kind.Types, kind.IssuedIn = append(kind.Types, t.Code), append(kind.IssuedIn, t.IssuedIn...)
+			kind.Types = append(kind.Types, t.Code)
+			kind.IssuedIn = append(kind.IssuedIn, t.IssuedIn...)
 		}
 	}
 	slices.Sort(kind.IssuedIn)

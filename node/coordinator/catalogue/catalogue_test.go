@@ -54,7 +54,8 @@ func TestRoute(t *testing.T) {
 
 func TestSurvey(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{Time: 1_800_000_000})
-	shanghai, zhejiang := w.Admit("310000"), w.Admit("330000")
+	shanghai := w.Admit("310000")
+	zhejiang := w.Admit("330000")
 	w.Admit("440000") // has no trust list
 	shanghai.AddAuthority(trusttest.Grant{ID: "a", Types: []string{"card", "marriage", "local"}})
 	zhejiang.AddAuthority(trusttest.Grant{ID: "a", Types: []string{"card", "divorce"}})

@@ -44,7 +44,8 @@ func issuedTypes(h *list.Indexed) ([]string, error) {
 	if err := json.Unmarshal(envelope.Payload, &l); err != nil {
 		return nil, err
 	}
-	refused, types := map[string]bool{}, map[string]bool{}
+	refused := map[string]bool{}
+	types := map[string]bool{}
 	for _, r := range h.Refusals() {
 		refused[r.ID] = true
 	}

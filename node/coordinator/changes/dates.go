@@ -20,12 +20,14 @@ const (
 
 // changesOfThePast finds the anchors whose standing the next list changes for a time long before it appeared.
 func changesOfThePast(old, next *list.List, appeared trust.Time) (found []finding) {
-	gone, granted := byID(old), map[string]bool{}
+	gone := byID(old)
+	granted := map[string]bool{}
 	for _, a := range old.Anchors {
 		granted[a.Authority] = granted[a.Authority] || a.Status == list.Granted
 	}
 	for i := range next.Anchors {
-		a, past := &next.Anchors[i], appeared-signingTime
+		a := &next.Anchors[i]
+		past := appeared - signingTime
 		was := gone[a.ID]
 		if was != nil && was.Authority == a.Authority && bytes.Equal(was.Certificate, a.Certificate) {
 			delete(gone, a.ID)
@@ -57,7 +59,8 @@ func changesOfThePast(old, next *list.List, appeared trust.Time) (found []findin
 
 // changeOfTheft finds a change of the time from which an anchor's key counts as stolen. That time is always in the past.
 func changeOfTheft(old, next *list.Anchor) []finding {
-	was, is := old.CompromisedSince, next.CompromisedSince
+	was := old.CompromisedSince
+	is := next.CompromisedSince
 	switch {
 	case was == is:
 		return nil

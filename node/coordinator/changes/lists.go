@@ -36,7 +36,9 @@ type finding struct {
 }
 
 func (x *examination) raise(w api.ChangeWarning, text phrase.Text) {
-	w.Province, w.Time, w.Text = x.member.Code, x.now, oneLine(text)
+	w.Province = x.member.Code
+	w.Time = x.now
+	w.Text = oneLine(text)
 	x.warn(w)
 	x.news = true
 }
@@ -59,7 +61,8 @@ func (x *examination) nextList(ctx context.Context) error {
 		return err
 	}
 	if h == nil { // a head that the coordinator has pinned is not among the remembered ones
-		before, h = nil, x.member.Head
+		before = nil
+		h = x.member.Head
 	}
 	old, err := x.read(x.predecessor(h))
 	if err != nil {
@@ -81,10 +84,15 @@ func (x *examination) nextList(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e.Title, e.Warnings, e.Lines = oneLine(title(e, old)), len(found), x.describe(old, next)
+	e.Title = oneLine(title(e, old))
+	e.Warnings = len(found)
+	e.Lines = x.describe(old, next)
 	x.raiseAll(found, e)
 	x.add(e)
-	x.Epoch, x.List, x.Digest, x.news = e.Epoch, e.List, e.Digest, true
+	x.Epoch = e.Epoch
+	x.List = e.List
+	x.Digest = e.Digest
+	x.news = true
 	return nil
 }
 
@@ -116,7 +124,8 @@ func (x *examination) inspect(ctx context.Context, old, next *list.List, appeare
 		return found, nil
 	}
 	found = append(found, changesOfThePast(old, next, appeared)...)
-	was, is := statuslog.NewCounter(old), statuslog.NewCounter(next)
+	was := statuslog.NewCounter(old)
+	is := statuslog.NewCounter(next)
 	var lost int
 	var first statuslog.LeafMeta
 	err := state.EachLeafMeta(x.tx.Store(), x.member, 0, x.member.Log.Size, func(_ uint64, m statuslog.LeafMeta, verified bool) error {

@@ -140,7 +140,8 @@ func startsWithAny(s, runes string) bool {
 // also begin with a province's name without its suffix, as in 浙江公安厅.
 func placeAtStart(name string, short bool) trust.Province {
 	for end := range name + "." { // the dot makes the whole name a candidate
-		start, rest := name[:end], name[end:]
+		start := name[:end]
+		rest := name[end:]
 		if p := places()[start]; p != "" && !startsWithAny(rest, "场") { // 朝阳市场监督管理所 is not in 朝阳市
 			return p
 		}
@@ -171,7 +172,8 @@ var places = sync.OnceValue(func() map[string]trust.Province {
 })
 
 var shortProvinces = sync.OnceValue(func() map[string]trust.Province {
-	all, suffix := map[string]trust.Province{}, regexp.MustCompile(`(省|市|(壮族|回族|维吾尔)?自治区|特别行政区)$`)
+	all := map[string]trust.Province{}
+	suffix := regexp.MustCompile(`(省|市|(壮族|回族|维吾尔)?自治区|特别行政区)$`)
 	for _, p := range identifier.Provinces() {
 		zh, _, _ := identifier.ProvinceName(p)
 		if p != identifier.CentralBodies {

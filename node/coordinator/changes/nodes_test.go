@@ -21,7 +21,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-const centre, shanghai, zhejiang trust.Province = "100000", "310000", "330000"
+const (
+	centre   trust.Province = "100000"
+	shanghai trust.Province = "310000"
+	zhejiang trust.Province = "330000"
+)
 
 var types = []string{"licence"}
 
@@ -62,7 +66,8 @@ func (c *country) check(err error) {
 func name(p *trusttest.Province, id, name string) *list.Anchor {
 	p.AddAuthority(trusttest.Grant{ID: id, Types: types})
 	a := &p.NewAnchors[len(p.NewAnchors)-1]
-	a.Name, a.Since = name, trust.TimeOf(time.Now())
+	a.Name = name
+	a.Since = trust.TimeOf(time.Now())
 	return a
 }
 

@@ -34,7 +34,9 @@ type record struct {
 
 func (r *record) clone() *record {
 	c := *r
-	c.History, c.Warnings, c.Log.Days = slices.Clone(r.History), slices.Clone(r.Warnings), slices.Clone(r.Log.Days)
+	c.History = slices.Clone(r.History)
+	c.Warnings = slices.Clone(r.Warnings)
+	c.Log.Days = slices.Clone(r.Log.Days)
 	return &c
 }
 
@@ -45,7 +47,8 @@ func (r *record) add(e api.HistoryEntry) {
 	for i, e := range slices.Backward(r.History) {
 		raw, _ := json.Marshal(e) // saving the record reports an error
 		if size += len(raw); size > maxHistoryBytes {
-			r.History, r.Dropped = slices.Delete(r.History, 0, i+1), r.Dropped+uint64(i+1)
+			r.History = slices.Delete(r.History, 0, i+1)
+			r.Dropped = r.Dropped + uint64(i+1)
 			return
 		}
 	}

@@ -54,19 +54,22 @@ func (c *logCount) add(recorded trust.Time, n uint64) (limit uint64, crossed boo
 	if today := int64(recorded+beijing) / day; today > c.Today || c.Days == nil {
 		days := make([]uint64, usualDays+1)
 		copy(days[min(today-c.Today, usualDays+1):], c.Days)
-		c.Today, c.Days = today, days
+		c.Today = today
+		c.Days = days
 	}
 	var past uint64
 	for _, count := range c.Days[1:] {
 		past += count
 	}
-	limit, c.Days[0] = max(fewRevocations, unusualFactor*past/usualDays), c.Days[0]+n
+	limit = max(fewRevocations, unusualFactor*past/usualDays)
+	c.Days[0] = c.Days[0] + n
 	return limit, c.Days[0] > limit && c.Days[0]-n <= limit
 }
 
 // nextLeaves counts the revocations in the next leaves of the member's log. Every adverse event is one, whatever its status.
 func (x *examination) nextLeaves() error {
-	c, p := &x.Log, x.member
+	c := &x.Log
+	p := x.member
 	defer func() { c.backlog = c.lacksLeaves(p) }()
 	if !c.lacksLeaves(p) {
 		return nil

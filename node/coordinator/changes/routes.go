@@ -93,10 +93,12 @@ func (w *Watcher) report(v *registry.View, only trust.Province) api.CountryChang
 func (w *Watcher) Recent() []api.ChangeWarning { return w.warnings(w.source.View(), "") }
 
 func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWarning {
-	all, now := []api.ChangeWarning{}, w.now()
+	all := []api.ChangeWarning{}
+	now := w.now()
 	for _, p := range members(v, only) {
 		for _, warning := range w.record(p.Code).Warnings {
-			warning.Name, warning.Recent = nameOf(p), isRecent(warning, now) && !settled(warning, p.Entry)
+			warning.Name = nameOf(p)
+			warning.Recent = isRecent(warning, now) && !settled(warning, p.Entry)
 			if warning.Recent || only != "" {
 				all = append(all, warning)
 			}
@@ -110,7 +112,8 @@ func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWa
 
 // settled reports whether the coordinator has withdrawn the member, or has pinned a head before the change.
 func settled(w api.ChangeWarning, e *national.Province) bool {
-	pin, before := e.Compromised, w.Before
+	pin := e.Compromised
+	before := w.Before
 	return e.Status == national.Withdrawn || (pin != nil && before != nil && pin.Head.Epoch == before.Epoch && pin.Head.Sequence <= before.Sequence)
 }
 

@@ -19,7 +19,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-const centre, shanghai, zhejiang trust.Province = "100000", "310000", "330000"
+const (
+	centre   trust.Province = "100000"
+	shanghai trust.Province = "310000"
+	zhejiang trust.Province = "330000"
+)
 
 func TestOwnerOfName(t *testing.T) {
 	for _, c := range []struct {
@@ -54,7 +58,9 @@ func kindsOf(found []finding) (all []api.WarningKind) {
 
 func TestForeignNames(t *testing.T) {
 	p := trusttest.NewWorld(trusttest.Config{}).Admit(shanghai)
-	own, other, ministry := trusttest.AuthorityCode(shanghai, 1), trusttest.AuthorityCode(zhejiang, 1), trusttest.AuthorityCode(centre, 1)
+	own := trusttest.AuthorityCode(shanghai, 1)
+	other := trusttest.AuthorityCode(zhejiang, 1)
+	ministry := trusttest.AuthorityCode(centre, 1)
 	certificate := func(name, code string) []byte {
 		return p.CA.Certify(certs.Template{CommonName: name, OrganizationCode: code}, trusttest.NewKey().Public()).Raw
 	}
@@ -73,9 +79,19 @@ func TestForeignNames(t *testing.T) {
 		"vouches for another":     {change: func(a *list.Anchor) { a.Subjects = []string{other} }, want: other},
 		"name in the certificate": {change: func(a *list.Anchor) { a.Certificate = certificate("教育部", own) }, want: "a certificate for 教育部"},
 		"code in the certificate": {change: func(a *list.Anchor) { a.Certificate = certificate("x", other) }, want: other},
-		"granted by the list":     {change: func(a *list.Anchor) { a.Name, a.Authority = "公安部", ministry }, granted: []string{ministry}},
-		"an outside time stamper": {change: func(a *list.Anchor) { a.Name, a.Authority, a.Roles = "杭州市时间戳公司", other, stamper }},
-		"a stamper as a ministry": {change: func(a *list.Anchor) { a.Name, a.Roles = "公安部", stamper }, want: "a ministry"},
+		"granted by the list": {change: func(a *list.Anchor) {
+			a.Name = "公安部"
+			a.Authority = ministry
+		}, granted: []string{ministry}},
+		"an outside time stamper": {change: func(a *list.Anchor) {
+			a.Name = "杭州市时间戳公司"
+			a.Authority = other
+			a.Roles = stamper
+		}},
+		"a stamper as a ministry": {change: func(a *list.Anchor) {
+			a.Name = "公安部"
+			a.Roles = stamper
+		}, want: "a ministry"},
 	} {
 		next := &list.List{Anchors: []list.Anchor{old}}
 		c.change(&next.Anchors[0])
@@ -92,7 +108,8 @@ func TestForeignNames(t *testing.T) {
 
 func TestChangesOfThePast(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
-	p, now := w.Admit(shanghai), w.Now()
+	p := w.Admit(shanghai)
+	now := w.Now()
 	anchor := func(id, authority string, certified, granted trust.Time) list.Anchor {
 		a := trusttest.Anchor(id, authority, p.CA.Certify(certs.Template{CommonName: id, NotBefore: now - certified*day}, trusttest.NewKey().Public()))
 		a.Since = now - granted*day
@@ -100,12 +117,20 @@ func TestChangesOfThePast(t *testing.T) {
 	}
 	become := func(a list.Anchor, s list.Status, daysAgo trust.Time) list.Anchor {
 		a.History = append(slices.Clone(a.History), list.Period{Status: a.Status, Since: a.Since})
-		a.Status, a.Since = s, now-daysAgo*day
+		a.Status = s
+		a.Since = now - daysAgo*day
 		return a
 	}
 	a := anchor("a", "police", 300, 300)
-	suspended, earlier, later, stolen, ca := become(a, list.Suspended, 100), a, a, a, anchor("ca", "ca", 300, 300)
-	earlier.Since, later.Since, stolen.CompromisedSince, ca.Roles = a.Since-day, a.Since+day, now-1, []list.Role{list.RoleCA}
+	suspended := become(a, list.Suspended, 100)
+	earlier := a
+	later := a
+	stolen := a
+	ca := anchor("ca", "ca", 300, 300)
+	earlier.Since = a.Since - day
+	later.Since = a.Since + day
+	stolen.CompromisedSince = now - 1
+	ca.Roles = []list.Role{list.RoleCA}
 	type anchors = []list.Anchor
 	for name, c := range map[string]struct {
 		old  list.Anchor
@@ -162,7 +187,8 @@ func TestUnusualDays(t *testing.T) {
 
 func TestCountFollowsTheLog(t *testing.T) {
 	entry := &national.Province{Epoch: 2, LogState: &national.LogState{Size: 4}}
-	p, count := &registry.Province{Entry: entry, Log: registry.LogInfo{Size: 6}}, logCount{Epoch: 1, Index: 9}
+	p := &registry.Province{Entry: entry, Log: registry.LogInfo{Size: 6}}
+	count := logCount{Epoch: 1, Index: 9}
 	lacks := count.lacksLeaves(p)
 	count.follow(p)
 	if !lacks || count.Index != 4 {

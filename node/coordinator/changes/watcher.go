@@ -67,8 +67,12 @@ func (w *Watcher) Feature() feature.Feature {
 }
 
 func (w *Watcher) open(h *feature.Host) error {
-	w.source, w.dir, w.clock, w.log = h.Source, filepath.Join(h.Config.DataDir, folder), h.Clock, h.Log.With("part", "changes")
-	w.progress, w.records = map[trust.Province]*progress{}, map[trust.Province]*record{}
+	w.source = h.Source
+	w.dir = filepath.Join(h.Config.DataDir, folder)
+	w.clock = h.Clock
+	w.log = h.Log.With("part", "changes")
+	w.progress = map[trust.Province]*progress{}
+	w.records = map[trust.Province]*record{}
 	if err := os.MkdirAll(w.dir, 0o700); err != nil {
 		return err
 	}
@@ -141,7 +145,9 @@ func (w *Watcher) run(ctx context.Context) error {
 func (w *Watcher) step(ctx context.Context, code trust.Province, p *progress) bool {
 	tx := w.source.ReadTx()
 	defer tx.Close()
-	member, old, start := tx.View.Provinces[code], w.record(code), time.Now()
+	member := tx.View.Provinces[code]
+	old := w.record(code)
+	start := time.Now()
 	if ctx.Err() != nil || tx.View.CatchingUp || member == nil || member.Entry == nil || start.Before(p.due) {
 		return false
 	}
@@ -153,7 +159,8 @@ func (w *Watcher) step(ctx context.Context, code trust.Province, p *progress) bo
 	err := errors.Join(x.nextList(ctx), x.nextLeaves())
 	x.noteBacklog(p)
 	if err == nil && (x.news || start.Sub(p.saved) > saveEvery) {
-		err, p.saved = w.save(code, x.record), start
+		err = w.save(code, x.record)
+		p.saved = start
 	}
 	w.mu.Lock()
 	w.records[code] = x.record // also if the disk is full: the warnings are true
@@ -165,7 +172,8 @@ func (w *Watcher) step(ctx context.Context, code trust.Province, p *progress) bo
 	p.due = p.due.Add(share * time.Since(start))
 	if err != nil && ctx.Err() == nil {
 		w.log.Error("examining the changes of a member", "province", code, "error", err)
-		p.due, p.saved = time.Now().Add(retry), time.Time{}
+		p.due = time.Now().Add(retry)
+		p.saved = time.Time{}
 	}
 	return err == nil && x.record.behind(member)
 }

@@ -74,7 +74,8 @@ func (m *Manager) state() *state {
 	if err != nil {
 		m.cfg.Log.Warn("cannot read a draft of the national list", "error", err)
 	}
-	s.drafts, s.keys = draft.Collect(s.inForce, envelopes), national.PublicKeys(s.inForce.Keys)
+	s.drafts = draft.Collect(s.inForce, envelopes)
+	s.keys = national.PublicKeys(s.inForce.Keys)
 	s.waiting.InForce = s.inForce.Sequence
 	for _, d := range s.drafts {
 		s.waiting.Drafts = append(s.waiting.Drafts, describe(d))

@@ -63,7 +63,8 @@ func (st store) all() (envelopes [][]byte, _ error) {
 	filled, failure := st.slots()
 	for _, s := range filled {
 		raw, err := st.get(s)
-		envelopes, failure = append(envelopes, raw), cmp.Or(failure, err)
+		envelopes = append(envelopes, raw)
+		failure = cmp.Or(failure, err)
 	}
 	return envelopes, failure
 }

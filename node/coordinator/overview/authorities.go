@@ -37,8 +37,12 @@ func authoritiesOf(v *registry.View, p *registry.Province, now trust.Time) []aut
 
 func count(all []authority) (n api.AuthorityCounts) {
 	for _, a := range all {
-		n.Total, n.Overdue, n.Ending = n.Total+1, n.Overdue+one(a.overdue), n.Ending+one(a.ending)
-		n.None, n.Log, n.FirstEnd = n.None+one(a.Uncovered), n.Log+one(!a.Uncovered), earlier(n.FirstEnd, a.Until)
+		n.Total = n.Total + 1
+		n.Overdue = n.Overdue + one(a.overdue)
+		n.Ending = n.Ending + one(a.ending)
+		n.None = n.None + one(a.Uncovered)
+		n.Log = n.Log + one(!a.Uncovered)
+		n.FirstEnd = earlier(n.FirstEnd, a.Until)
 	}
 	return n
 }
@@ -73,7 +77,8 @@ type label struct{ code, name string }
 
 // fill adds the page of authorities that starts at from, and the rejected anchors. v's national list must have the member.
 func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
-	d.Authorities, d.Refused = []api.MemberAuthority{}, []api.RefusedAnchor{}
+	d.Authorities = []api.MemberAuthority{}
+	d.Refused = []api.RefusedAnchor{}
 	p := provinceOf(v, d.Member.Province)
 	if p.List == nil {
 		return
@@ -85,10 +90,12 @@ func (l *labels) fill(d *api.MemberDetail, v *registry.View, from int) {
 	})
 	page := all[min(from, len(all)):]
 	if len(page) > api.MaxAuthorities {
-		page, d.Next = page[:api.MaxAuthorities], from+api.MaxAuthorities
+		page = page[:api.MaxAuthorities]
+		d.Next = from + api.MaxAuthorities
 	}
 	for i, named := range l.read(p, page) {
-		a, heartbeat := &page[i], v.Heartbeat(p, named.code)
+		a := &page[i]
+		heartbeat := v.Heartbeat(p, named.code)
 		d.Authorities = append(d.Authorities, api.MemberAuthority{
 			Authority: named.code,
 			Name:      named.name,

@@ -40,9 +40,12 @@ func (c Config) Country(v *registry.View, now trust.Time) api.Country {
 	for _, m := range members {
 		out.Members = append(out.Members, m.judged(unreliable))
 	}
-	out.Level, out.Headline, out.Summary = api.LevelOK, i18n.Sentence("All is well; nothing is due"), summary(&out)
+	out.Level = api.LevelOK
+	out.Headline = i18n.Sentence("All is well; nothing is due")
+	out.Summary = summary(&out)
 	if len(out.Due) > 0 {
-		out.Level, out.Headline = out.Due[0].Level, out.Due[0].Title
+		out.Level = out.Due[0].Level
+		out.Headline = out.Due[0].Title
 	}
 	if unreliable {
 		out.Summary = i18n.Sentence("So it does not judge the other members, and its figures may be old. Ask another node.")
@@ -101,7 +104,8 @@ func summary(c *api.Country) api.Sentence {
 		if m.Standing == registry.StandingSuspended || m.Standing == registry.StandingWithdrawn {
 			continue
 		}
-		admitted, authorities = admitted+1, authorities+m.Authorities.Total
+		admitted = admitted + 1
+		authorities = authorities + m.Authorities.Total
 		if m.Holds == registry.ListSame {
 			holding++
 		}
@@ -120,19 +124,27 @@ func (c Config) doubt(v *registry.View, now trust.Time) (d api.Due, unreliable b
 	own := v.Provinces[v.Own]
 	switch {
 	case reason != "":
-		d.Title, d.Text = i18n.Sentence("This node's own data is unreliable"), i18n.Sentence("%s", phrase.Message(reason))
+		d.Title = i18n.Sentence("This node's own data is unreliable")
+		d.Text = i18n.Sentence("%s", phrase.Message(reason))
 	case v.National == nil:
-		d.Kind, d.Who, d.Command = "no-list", both(coordinator), "hutong national sign FILE --node URL"
+		d.Kind = "no-list"
+		d.Who = both(coordinator)
+		d.Command = "hutong national sign FILE --node URL"
 		d.Title = i18n.Sentence("This node has no national list yet")
 		d.Text = i18n.Sentence("It gives no verdicts until it has one.")
 	case own != nil && own.Entry != nil && own.Entry.Status != national.Admitted:
-		d.Kind, d.Who, d.Command, d.Since = "not-admitted", both(coordinator), "", own.Entry.Since
-		d.Title, d.Text = i18n.Sentence("This node's member receives no data of the others"), exclusion(own.Entry).Text
+		d.Kind = "not-admitted"
+		d.Who = both(coordinator)
+		d.Command = ""
+		d.Since = own.Entry.Since
+		d.Title = i18n.Sentence("This node's member receives no data of the others")
+		d.Text = exclusion(own.Entry).Text
 	case v.NewerList(headsOf(v)) > 0:
 		d.Title = i18n.Sentence("This node lacks the newest national list")
 		d.Text = i18n.Sentence("Many members hold national list %d.", v.NewerList(headsOf(v)))
 	case disconnected(v, now):
-		d.Kind, d.Command = "disconnected", "hutong status federation --node URL"
+		d.Kind = "disconnected"
+		d.Command = "hutong status federation --node URL"
 		d.Title = i18n.Sentence("This node hears no other member")
 		d.Text = i18n.Sentence("The fault is probably in its own network or clock.")
 	default:
@@ -153,7 +165,8 @@ func headsOf(v *registry.View) (heads []*head.Document) {
 // disconnected reports whether the head of another member is stale, and those of all other clusters, at least two, are halfway there.
 // After a disconnection, the heads become stale one by one, and the first must not be blamed. A single other cluster may itself be down.
 func disconnected(v *registry.View, now trust.Time) bool {
-	others, stale := 0, false
+	others := 0
+	stale := false
 	for _, p := range v.Provinces {
 		if p.Local || p.Entry == nil || p.Entry.Status != national.Admitted || p.Head == nil {
 			continue
@@ -163,7 +176,8 @@ func disconnected(v *registry.View, now trust.Time) bool {
 		if age <= (clocks.MaxHeadAge+clocks.HeadInterval)/2 {
 			return false
 		}
-		others, stale = others+1, stale || age > clocks.MaxHeadAge
+		others = others + 1
+		stale = stale || age > clocks.MaxHeadAge
 	}
 	return stale && others > 1
 }

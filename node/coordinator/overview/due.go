@@ -44,8 +44,10 @@ func membersDue(members []*member) (all []api.Due) {
 			for _, m := range members {
 				for _, f := range m.findings {
 					if f.problem == t && f.level == level {
-						concerned, d.Members = append(concerned, &m.Member), append(d.Members, m.Province)
-						d.Since, d.Until = earlier(d.Since, f.since), earlier(d.Until, f.until)
+						concerned = append(concerned, &m.Member)
+						d.Members = append(d.Members, m.Province)
+						d.Since = earlier(d.Since, f.since)
+						d.Until = earlier(d.Until, f.until)
 					}
 				}
 			}
@@ -54,7 +56,8 @@ func membersDue(members []*member) (all []api.Due) {
 			}
 			if len(concerned) > 0 {
 				d.Title = i18n.Sentence("%s: %s", namesOf(concerned), t.title)
-				d.Text, d.Who = both(t.text), both(t.who)
+				d.Text = both(t.text)
+				d.Who = both(t.who)
 				all = append(all, d)
 			}
 		}
@@ -126,7 +129,9 @@ func (c Config) draftsDue() (all []api.Due) {
 			Text:    i18n.Sentence("It changes nothing."),
 		}
 		if draft.Emergency {
-			d.Kind, d.Level, d.Title = "emergency", api.LevelUrgent, i18n.Sentence("Emergency. %s", d.Title)
+			d.Kind = "emergency"
+			d.Level = api.LevelUrgent
+			d.Title = i18n.Sentence("Emergency. %s", d.Title)
 		}
 		if len(draft.Changes) > 0 {
 			d.Text = andMore(draft.Changes[0], len(draft.Changes)-1)
@@ -162,9 +167,11 @@ func (c Config) warningsDue(members []*member) []api.Due {
 		if total == 0 {
 			d.Text = i18n.Sentence("%s: %s", m.Name, w.Text)
 		}
-		total, d.Since = total+1+w.More, earlier(d.Since, w.Time)
+		total = total + 1 + w.More
+		d.Since = earlier(d.Since, w.Time)
 		if !slices.Contains(d.Members, m.Province) {
-			concerned, d.Members = append(concerned, &m.Member), append(d.Members, m.Province)
+			concerned = append(concerned, &m.Member)
+			d.Members = append(d.Members, m.Province)
 			if m.Standing != registry.StandingSuspended {
 				m.find(suspect, w.Time, 0)
 			}
@@ -173,6 +180,7 @@ func (c Config) warningsDue(members []*member) []api.Due {
 	if total == 0 {
 		return nil
 	}
-	d.Title, d.Text = i18n.Sentence("%s: a recent change looks wrong", namesOf(concerned)), andMore(d.Text, total-1)
+	d.Title = i18n.Sentence("%s: a recent change looks wrong", namesOf(concerned))
+	d.Text = andMore(d.Text, total-1)
 	return []api.Due{d}
 }

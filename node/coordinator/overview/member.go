@@ -39,10 +39,13 @@ func examine(v *registry.View, p *registry.Province, format uint64, now trust.Ti
 	}}
 	m.NationalList, m.Holds = v.CompareNationalList(p)
 	if p.Head != nil {
-		m.Issued, m.AgeSeconds = p.Head.Issued, max(0, int64(now-p.Head.Issued))
+		m.Issued = p.Head.Issued
+		m.AgeSeconds = max(0, int64(now-p.Head.Issued))
 	}
 	if l := p.List; l != nil {
-		m.TrustList, m.TrustListUntil, m.Anchors = l.Number, l.NextUpdate, int(l.Counting)
+		m.TrustList = l.Number
+		m.TrustListUntil = l.NextUpdate
+		m.Anchors = int(l.Counting)
 		m.Authorities = count(authoritiesOf(v, p, now))
 	}
 	m.Evidence = evidenceOf(p, m.Holds)
@@ -110,16 +113,19 @@ func (m *member) examineBuild(v *registry.View) {
 // judged returns the member with the level and the word of its worst finding.
 func (m *member) judged(unreliable bool) api.Member {
 	out := m.Member
-	out.Level, out.State = api.LevelOK, i18n.Sentence("well")
+	out.Level = api.LevelOK
+	out.State = i18n.Sentence("well")
 	switch {
 	case m.Standing == registry.StandingWithdrawn:
 		out.State = i18n.Sentence("withdrawn")
 	case unreliable && len(m.findings) == 0:
-		out.Level, out.State = api.LevelUnknown, api.Sentence{ZH: "无法判断", EN: "unknown"}
+		out.Level = api.LevelUnknown
+		out.State = api.Sentence{ZH: "无法判断", EN: "unknown"}
 	}
 	for _, f := range m.findings {
 		if rank(f.level) > rank(out.Level) {
-			out.Level, out.State = f.level, both(f.word)
+			out.Level = f.level
+			out.State = both(f.word)
 		}
 	}
 	return out

@@ -82,7 +82,9 @@ func (h *handler) current(v *registry.View) (*api.Country, []byte, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		h.state, h.body, h.applied = &state, body, v.Applied
+		h.state = &state
+		h.body = body
+		h.applied = v.Applied
 	}
 	return h.state, h.body, nil
 }

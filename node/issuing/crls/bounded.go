@@ -118,7 +118,12 @@ func (c *boundedConn) cheap(b []byte, depth int) bool {
 
 // ldapPrimitive excludes the universal types that LDAP does not use. Some, such as object identifiers, grow when they are decoded.
 func ldapPrimitive(tag byte) bool {
-	const boolean, integer, octetString, enumerated = 1, 2, 4, 10
+	const (
+		boolean     = 1
+		integer     = 2
+		octetString = 4
+		enumerated  = 10
+	)
 	return tag&0xc0 != 0 || tag == boolean || tag == integer || tag == octetString || tag == enumerated
 }
 
@@ -128,7 +133,8 @@ func readHeader(r io.Reader) (tag byte, length int64, err error) {
 	if _, err := io.ReadFull(r, b[:2]); err != nil {
 		return 0, 0, err
 	}
-	tag, more := b[0], int(b[1])-0x80
+	tag = b[0]
+	more := int(b[1]) - 0x80
 	switch {
 	case tag&0x1f == 0x1f, more == 0, more > 4:
 		return 0, 0, errMalformed

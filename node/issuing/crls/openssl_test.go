@@ -42,7 +42,8 @@ func (ca *opensslCA) run(args ...string) []byte {
 	ca.t.Helper()
 	var complaints strings.Builder
 	cmd := exec.Command("openssl", args...)
-	cmd.Dir, cmd.Stderr = ca.dir, &complaints
+	cmd.Dir = ca.dir
+	cmd.Stderr = &complaints
 	out, err := cmd.Output()
 	if err != nil {
 		ca.t.Fatalf("openssl %s: %v\n%s", strings.Join(args, " "), err, &complaints)
@@ -58,7 +59,8 @@ func (ca *opensslCA) write(name, text string) {
 
 // pointSection returns the section "point" for names that are URIs or, as a directoryName, distinguished names.
 func pointSection(names []string) string {
-	text, directory := "[point]\nfullname = @names\n[names]\n", ""
+	text := "[point]\nfullname = @names\n[names]\n"
+	directory := ""
 	for i, name := range names {
 		if strings.Contains(name, "://") {
 			text += fmt.Sprintf("URI.%d = %s\n", i, name)

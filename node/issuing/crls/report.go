@@ -59,7 +59,8 @@ func (s *scheduler) serveResults(_ context.Context, fetchNow bool) (leaderResult
 func (s *scheduler) partitions(results map[target]result) ([]api.CRLPartition, error) {
 	tx := s.host.Registry.ReadTx()
 	defer tx.Close()
-	all, view := []api.CRLPartition{}, tx.View
+	all := []api.CRLPartition{}
+	view := tx.View
 	own := view.Provinces[view.Own]
 	if own == nil || len(own.CRLPartitions()) == 0 {
 		return all, nil
@@ -75,9 +76,12 @@ func (s *scheduler) partitions(results map[target]result) ([]api.CRLPartition, e
 		if err != nil {
 			return nil, err
 		}
-		state, misses := describe(p, results), false
+		state := describe(p, results)
+		misses := false
 		if newest != nil {
-			state.ThisUpdate, state.NextUpdate, state.GraceEnds = newest.Effective, newest.Expires, newest.Expires.Add(grace)
+			state.ThisUpdate = newest.Effective
+			state.NextUpdate = newest.Expires
+			state.GraceEnds = newest.Expires.Add(grace)
 			if misses, err = describeDelta(&state, p, &log, newest); err != nil {
 				return nil, err
 			}
@@ -187,7 +191,8 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	if err != nil {
 		return // a node without its log is not ready, which has its own alert
 	}
-	count, labelled := map[api.CRLHealth]int{}, map[string]bool{}
+	count := map[api.CRLHealth]int{}
+	labelled := map[string]bool{}
 	for _, p := range all {
 		count[p.Health]++
 		for _, a := range p.Addresses {

@@ -25,11 +25,12 @@ import (
 )
 
 const (
-	checkInterval        = 2 * time.Second // between checks for due addresses
-	firstRetry, maxRetry = 5 * time.Second, 5 * time.Minute
-	meanRate             = 16 << 10 // bytes a second: a large CRL is fetched less often, to spare its server
-	maxPerServer         = 2        // fetches at once
-	maxFetches           = 16       // of all servers
+	checkInterval = 2 * time.Second // between checks for due addresses
+	firstRetry    = 5 * time.Second
+	maxRetry      = 5 * time.Minute
+	meanRate      = 16 << 10 // bytes a second: a large CRL is fetched less often, to spare its server
+	maxPerServer  = 2        // fetches at once
+	maxFetches    = 16       // of all servers
 )
 
 // A target is one address of one CRL partition. Its SM3 stays the same across trust lists.
@@ -83,9 +84,13 @@ type scheduler struct {
 }
 
 func (s *scheduler) open(h *feature.Host, f *fetcher, interval time.Duration) {
-	s.host, s.fetcher, s.interval = h, f, interval
-	s.wake, s.slots = make(chan struct{}, 1), make(chan struct{}, maxFetches)
-	s.busy, s.attempts = map[string]bool{}, map[target]attempt{}
+	s.host = h
+	s.fetcher = f
+	s.interval = interval
+	s.wake = make(chan struct{}, 1)
+	s.slots = make(chan struct{}, maxFetches)
+	s.busy = map[string]bool{}
+	s.attempts = map[target]attempt{}
 }
 
 func (s *scheduler) leading() bool {
@@ -133,7 +138,8 @@ func (s *scheduler) plan() {
 	if held == s.list {
 		return
 	}
-	s.list, s.jobs = held, nil
+	s.list = held
+	s.jobs = nil
 	if held != nil {
 		s.jobs = jobsOf(own.CRLPartitions())
 	}
@@ -167,7 +173,8 @@ func jobsOf(partitions []*registry.CRLPartition) (jobs []*job) {
 func (s *scheduler) claimDue() map[string][]*job {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	due, now := map[string][]*job{}, time.Now()
+	due := map[string][]*job{}
+	now := time.Now()
 	for _, j := range s.jobs {
 		server := j.address.Host
 		if s.busy[server] && due[server] == nil {
@@ -175,7 +182,8 @@ func (s *scheduler) claimDue() map[string][]*job {
 		}
 		for _, u := range j.uses {
 			if last := s.attempts[u.target]; last.round < s.round || !now.Before(last.next) {
-				due[server], s.busy[server] = append(due[server], j), true
+				due[server] = append(due[server], j)
+				s.busy[server] = true
 				break
 			}
 		}
@@ -212,7 +220,8 @@ func (s *scheduler) do(ctx context.Context, j *job) {
 	s.mu.Unlock()
 	found, fetchErr := s.fetcher.fetch(ctx, j.address)
 	for _, u := range j.uses {
-		got, err := imported{}, fetchErr
+		got := imported{}
+		err := fetchErr
 		if err == nil {
 			got, err = s.importFor(ctx, u, found)
 		}
@@ -226,17 +235,23 @@ func (s *scheduler) do(ctx context.Context, j *job) {
 // record stores the result of an attempt and schedules the next. It logs only the first of consecutive failures.
 func (s *scheduler) record(u use, round int, got imported, err error) {
 	s.mu.Lock()
-	a, now := s.attempts[u.target], s.now()
-	a.complete, a.delta = got.complete != nil, got.delta != nil
+	a := s.attempts[u.target]
+	now := s.now()
+	a.complete = got.complete != nil
+	a.delta = got.delta != nil
 	if a.complete {
 		a.deltaAddresses = got.complete.DeltaAddresses
 	}
-	a.at, a.round = now, round
+	a.at = now
+	a.round = round
 	if err == nil {
-		a.success, a.fault, a.failures = now, "", 0
+		a.success = now
+		a.fault = ""
+		a.failures = 0
 		a.next = time.Now().Add(refreshAfter(cmp.Or(got.delta, got.complete), now, s.interval))
 	} else {
-		a.fault, a.next = faultText(err), time.Now().Add(a.failed(s.interval))
+		a.fault = faultText(err)
+		a.next = time.Now().Add(a.failed(s.interval))
 	}
 	s.attempts[u.target] = a
 	s.mu.Unlock()

@@ -28,7 +28,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-const home, away trust.Province = "310000", "330000"
+const (
+	home trust.Province = "310000"
+	away trust.Province = "330000"
+)
 
 // The entries of the CA's directory.
 const (
@@ -87,10 +90,12 @@ func (w *world) enrol(id string, point ...string) *certs.Certificate {
 	a := p.AddAuthority(trusttest.Grant{ID: id, Types: []string{"licence"}, Operated: true})
 	a.Certificate = w.ca.certify(id, a.Key.Public(), point...)
 	anchor := &p.NewAnchors[len(p.NewAnchors)-1]
-	anchor.Certificate, anchor.CRLs = a.Certificate.Raw, a.Certificate.CRLAddresses()
+	anchor.Certificate = a.Certificate.Raw
+	anchor.CRLs = a.Certificate.CRLAddresses()
 	claims := a.Claims()
 	claims.Issued = w.f.Now()
-	w.certificates[id], w.licences[id] = a.Certificate, a.Encode(claims)
+	w.certificates[id] = a.Certificate
+	w.licences[id] = a.Encode(claims)
 	return a.Certificate
 }
 
@@ -156,7 +161,8 @@ func TestSlapd(t *testing.T) {
 		_, _ = out.Write(webCRL)
 	}))
 	defer web.Close()
-	server, query := w.slapd.Address, "?certificateRevocationList,*?base?cn=crl1603"
+	server := w.slapd.Address
+	query := "?certificateRevocationList,*?base?cn=crl1603"
 	tax := w.enrol("tax", "ldap://"+server+"/"+taxDN+query)
 	w.enrol("http-in-ldap-syntax", "http://"+server+"/"+taxDN+query)
 	w.enrol("other", w.slapd.URL(otherDN))
@@ -256,7 +262,8 @@ func TestSlapd(t *testing.T) {
 func (w *world) wantPack(id string, later time.Duration, code verdict.Finding) {
 	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
 	response := trusttest.Must(http.Post("http://"+w.visitor().API()+"/v1/offline-pack", "application/json", strings.NewReader(request)))
-	p, now := packtest.Of(response.Body), trust.TimeOf(time.Now())
+	p := packtest.Of(response.Body)
+	now := trust.TimeOf(time.Now())
 	for after, want := range map[time.Duration]bool{0: false, later: true} {
 		v := trusttest.Must(p.Judge(verdict.Request{Credential: w.licences[id], AcceptStale: true}, pack.Clock{Now: now.Add(after), Received: now}))
 		if v.Has(code) != want {

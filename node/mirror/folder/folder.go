@@ -70,7 +70,8 @@ func noMirror(dir string) error {
 // Judge returns the verdict on a credential, given as text or file content. Unreadable input also gets a verdict. If q.Now is zero, it is
 // the present. q.Credential is ignored, and q.SubjectKeys is replaced by those of the Config.
 func (r *Registry) Judge(credential string, q verdict.Input) *verdict.Verdict {
-	q.Now, q.SubjectKeys = cmp.Or(q.Now, trust.TimeOf(time.Now())), r.keys
+	q.Now = cmp.Or(q.Now, trust.TimeOf(time.Now()))
+	q.SubjectKeys = r.keys
 	read, err := formats.ReadAs(credential, q.As, q.Budget)
 	if err != nil {
 		return verdict.Unreadable(r.View(), err, q)
@@ -88,7 +89,8 @@ func (r *Registry) Status() registry.StatusReader { return r.tx }
 func (r *Registry) Signed() (oldest, newest trust.Time) {
 	for _, p := range r.View().Provinces {
 		if p.Head != nil {
-			oldest, newest = min(cmp.Or(oldest, p.Head.Issued), p.Head.Issued), max(newest, p.Head.Issued)
+			oldest = min(cmp.Or(oldest, p.Head.Issued), p.Head.Issued)
+			newest = max(newest, p.Head.Issued)
 		}
 	}
 	return oldest, newest

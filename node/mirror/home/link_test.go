@@ -40,9 +40,11 @@ import (
 )
 
 const (
-	province        = trust.Province("310000")
-	holder, number  = "欧阳示例", "990000199001010017"
-	purpose, pudong = "申领居住证", "pudong"
+	province = trust.Province("310000")
+	holder   = "欧阳示例"
+	number   = "990000199001010017"
+	purpose  = "申领居住证"
+	pudong   = "pudong"
 )
 
 // A city is a province of one node with a licence store, and its admitted mirror.
@@ -79,11 +81,14 @@ func startCity(t *testing.T, ctx context.Context) *city {
 	check(t, err)
 
 	c.token = trusttest.Must(c.node.AddToken(access.Principal{Role: access.RoleMirror, Name: pudong, Region: "310115"}))
-	tokenFile, log := filepath.Join(t.TempDir(), "token"), trusttest.Must(os.Create(filepath.Join(c.logs, "log")))
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	log := trusttest.Must(os.Create(filepath.Join(c.logs, "log")))
 	check(t, keyfile.Write(tokenFile, []byte(c.token+"\n")))
 	c.mirror, err = f.StartMirror(pudong, func(m *nodetest.Node) {
-		m.Config.Mirror.Home, m.Config.Mirror.TokenFile = []string{"http://127.0.0.1:1", c.node.URL()}, tokenFile
-		m.Config.Mirror.ReportEvery, m.Config.Keys.PassphraseFile = config.Duration(100*time.Millisecond), c.node.Config.Keys.PassphraseFile
+		m.Config.Mirror.Home = []string{"http://127.0.0.1:1", c.node.URL()}
+		m.Config.Mirror.TokenFile = tokenFile
+		m.Config.Mirror.ReportEvery = config.Duration(100 * time.Millisecond)
+		m.Config.Keys.PassphraseFile = c.node.Config.Keys.PassphraseFile
 		m.Logger = slog.New(slog.NewJSONHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}, c.node.URL())
 	check(t, err)
@@ -141,7 +146,8 @@ func (c *city) liveCode() verdict.Request {
 }
 
 func (c *city) relay(t *testing.T) {
-	office, file := c.Requesters[province], filepath.Join(t.TempDir(), "hall.pem")
+	office := c.Requesters[province]
+	file := filepath.Join(t.TempDir(), "hall.pem")
 	certificate := trusttest.Must(login.Create(file, "hall", 1, nodetest.Protector))
 	check(t, c.node.Enrol(access.Principal{Name: "hall", Role: access.RoleRequester, Office: office.Code}, certificate))
 	signing := client.WithSigner(c.ctx, trusttest.Must(login.Load(file, province, nodetest.Protector)))
@@ -248,7 +254,8 @@ func (c *city) subjectKeys(t *testing.T) {
 
 func (c *city) disconnected(t *testing.T) {
 	police := c.Provinces[province].Authorities[0]
-	claims, code := police.Claims(), c.liveCode()
+	claims := police.Claims()
+	code := c.liveCode()
 	check(t, c.node.Stop())
 	trusttest.Must(c.mirror.Client.Verify(c.ctx, verdict.Request{Credential: police.Encode(claims)}))
 	check(t, c.mirror.Stop(), c.mirror.Start())

@@ -59,7 +59,9 @@ func (n Node) send(ctx context.Context, r request) (*http.Response, error) {
 	if err != nil {
 		return nil, errUnsent
 	}
-	req.Header, req.GetBody = r.header, nil // with GetBody the transport could repeat the request
+	// with GetBody the transport could repeat the request
+	req.Header = r.header
+	req.GetBody = nil
 	api.TrackUpload(req)
 	resp, err := n.Transport.RoundTrip(req)
 	if err != nil && !connected.Load() {

@@ -46,7 +46,8 @@ func (l *Link) sendCopies(ctx context.Context, has *api.Recovered) error {
 // nextCopy returns the next piece that the cluster lacks, or nil. A mirror with proof that the province contradicted itself sends no
 // head: its own may be the one that an earlier restore has lost.
 func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
-	v, next := s.View(), new(api.MirrorCopy)
+	v := s.View()
+	next := new(api.MirrorCopy)
 	if v.National != nil && v.National.Sequence > has.NationalList {
 		lists, err := s.NationalChain(has.NationalList+1, 1)
 		if err != nil || len(lists) == 0 {
@@ -54,12 +55,14 @@ func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
 		}
 		return &api.MirrorCopy{NationalList: lists[0]}, nil
 	}
-	p, size := v.Provinces[has.Province], has.Pinned
+	p := v.Provinces[has.Province]
+	size := has.Pinned
 	switch {
 	case p == nil:
 		return nil, nil
 	case p.Head != nil && p.Equivocation == nil && has.Lacks(tracker.HeadOf(p.Head)):
-		next.Head, size = p.Head.Raw, p.Head.Log.Size
+		next.Head = p.Head.Raw
+		size = p.Head.Log.Size
 		if p.Head.TrustList.Digest != has.TrustList {
 			next.TrustList, err = s.ListRaw(p.Code, p.Head.TrustList.Digest)
 		}
@@ -74,6 +77,9 @@ func nextCopy(s Store, has *api.Recovered) (_ *api.MirrorCopy, err error) {
 	if err != nil || subtree == nil {
 		return nil, err
 	}
-	next.Level, next.Index, next.Leaves, next.Path = uint64(subtree.Level), subtree.Index, subtree.Leaves, subtree.Path
+	next.Level = uint64(subtree.Level)
+	next.Index = subtree.Index
+	next.Leaves = subtree.Leaves
+	next.Path = subtree.Path
 	return next, nil
 }

@@ -63,12 +63,15 @@ func (l *Link) Routes(shared *route.Shared) []route.Route {
 	}
 	for i := range routes {
 		rt := &routes[i]
-		rt.Off, rt.Note, rt.Audit = false, nil, route.AuditLookup
+		rt.Off = false
+		rt.Note = nil
+		rt.Audit = route.AuditLookup
 		switch rt.Pattern {
 		case "GET /v1/session":
 			rt.Handle = l.session
 		case receipt:
-			rt.Policy, rt.Handle = officesOnly, l.passing(shared.VerifyBodies, api.MaxFile+verify.MaxFormFrame)
+			rt.Policy = officesOnly
+			rt.Handle = l.passing(shared.VerifyBodies, api.MaxFile+verify.MaxFormFrame)
 		default:
 			rt.Handle = l.passing(shared.TokenBodies, route.MaxSmallBody)
 		}
@@ -138,7 +141,8 @@ func (l *Link) relay(c *route.Call, body []byte, use func(*http.Response) error)
 	}
 	ctx, upload := api.WatchUpload(c.R.Context(), relayWithin)
 	defer upload.Stop()
-	r, failure := request{c.R.Method, c.R.URL.RequestURI(), relayedHeader(c.R), body}, errUnreachable
+	r := request{c.R.Method, c.R.URL.RequestURI(), relayedHeader(c.R), body}
+	failure := errUnreachable
 	for node := range l.nodes.inTurn {
 		if failure == errUnanswered { // the loop has come this far, so the next request prefers this node
 			break

@@ -68,7 +68,8 @@ func front(t *testing.T, nodes ...*fakeNode) http.Handler {
 
 // send makes a request from 192.0.2.1. header has names and values in turn.
 func send(h http.Handler, method, url string, header ...string) *httptest.ResponseRecorder {
-	r, w := httptest.NewRequest(method, url, nil), httptest.NewRecorder()
+	r := httptest.NewRequest(method, url, nil)
+	w := httptest.NewRecorder()
 	if method == http.MethodPost {
 		r = httptest.NewRequest(method, url, strings.NewReader(query))
 	}
@@ -123,7 +124,8 @@ func TestRelayOfAFileOnASlowLink(t *testing.T) {
 		defer node.Close()
 		link := &http.Transport{DialContext: memnet.Slow(network.DialContext, 1000)}
 		node.Client().Transport = link
-		r, w := httptest.NewRequest(http.MethodPost, "https://mirror/v1/verify/receipt", bytes.NewReader(make([]byte, 8<<20))), httptest.NewRecorder()
+		r := httptest.NewRequest(http.MethodPost, "https://mirror/v1/verify/receipt", bytes.NewReader(make([]byte, 8<<20)))
+		w := httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer ht_office")
 		front(t, &fakeNode{Server: node}).ServeHTTP(w, r)
 		want(t, "a file that takes a minute", w, http.StatusOK, fmt.Sprint(8<<20))
@@ -144,7 +146,8 @@ func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {
 
 func TestWhatNeverReachesANode(t *testing.T) {
 	node := startNode(t, answering)
-	h, token := front(t, node), []string{"Authorization", "Bearer ht_office"}
+	h := front(t, node)
+	token := []string{"Authorization", "Bearer ht_office"}
 	want(t, "no credential", send(h, "POST", "https://mirror/v1/queries"), 401, "unauthorized")
 	want(t, "an anonymous receipt", send(h, "POST", "https://mirror/v1/verify/receipt"), 421, api.NodeOnly)
 	want(t, "a TLCP certificate", send(h, "POST", "https://mirror/v1/queries", api.LoginHeader, "tlcp"), 421, api.NodeOnly)
@@ -160,14 +163,17 @@ func TestWhatNeverReachesANode(t *testing.T) {
 }
 
 func TestFailoverRepeatsNoQuery(t *testing.T) {
-	down, mute, well := startNode(t, answering), startNode(t, hangingUp), startNode(t, answering)
+	down := startNode(t, answering)
+	mute := startNode(t, hangingUp)
+	well := startNode(t, answering)
 	down.Close()
 	want(t, "all down", ask(front(t, down)), 503, api.HomeUnreachable)
 	want(t, "one down", ask(front(t, down, well)), 200, "{}")
 
 	h := front(t, mute, well)
 	want(t, "no answer", ask(h), 504, api.HomeUnanswered)
-	m, w := mute.calls.Load(), well.calls.Load()
+	m := mute.calls.Load()
+	w := well.calls.Load()
 	if m != 1 || w != 1 {
 		t.Errorf("the nodes got %d and %d requests, want 1 and only the earlier one", m, w)
 	}

@@ -66,7 +66,8 @@ func storedLog(p *registry.Province) registry.LogInfo {
 // Awaited implements consensus.Config.Mirrors. A mirror may have leaves beyond the log that a new epoch pins. The cluster cannot take
 // those, so that mirror stays awaited, and the report names it.
 func (t *Tracker) Awaited(v *registry.View) (names []string) {
-	has, admitted := recovered(v), t.cfg.Admitted()
+	has := recovered(v)
+	admitted := t.cfg.Admitted()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range admitted {
@@ -109,13 +110,15 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 	if err != nil {
 		return err
 	}
-	u, log := registry.Update{Province: v.Own, Head: in.Head, List: in.TrustList}, own.MissingLog
+	u := registry.Update{Province: v.Own, Head: in.Head, List: in.TrustList}
+	log := own.MissingLog
 	if len(in.Head) > 0 || log == nil {
 		h, err := head.Read(in.Head)
 		if err != nil {
 			return err
 		}
-		log, u.From = &h.Log, h.Log.Size
+		log = &h.Log
+		u.From = h.Log.Size
 		if len(in.Leaves) == 0 {
 			return r.AcceptUpdate(ctx, u)
 		}
@@ -131,7 +134,8 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 	case stored.Root != before.Root():
 		return trust.Refuse(trust.RootMismatch, "the mirror's log of %s does not start with the %d stored leaves", v.Own, stored.Size)
 	}
-	u.From, u.Leaves = s.Start(), s.Leaves
+	u.From = s.Start()
+	u.Leaves = s.Leaves
 	if len(in.Head) > 0 && s.End() == log.Size {
 		return r.AcceptUpdate(ctx, u)
 	}

@@ -80,7 +80,8 @@ func Open(cfg Config) *Tracker {
 }
 
 func (t *Tracker) open(cfg Config) {
-	t.cfg, t.last = cfg, map[string]report{}
+	t.cfg = cfg
+	t.last = map[string]report{}
 	if data, err := os.ReadFile(cfg.File); err == nil {
 		t.merge(data)
 	}
@@ -90,10 +91,13 @@ func (t *Tracker) open(cfg Config) {
 func (t *Tracker) Note(name string, r *api.MirrorReport) {
 	v := t.cfg.View()
 	m := report{AdmittedMirror: api.AdmittedMirror{LastContact: t.cfg.Now(), WaitingSeconds: max(r.WaitingSeconds, 0), RecordsLost: r.RecordsLost}}
-	m.Release, m.FormatVersion, m.Settings = r.Release, r.FormatVersion, r.Settings
+	m.Release = r.Release
+	m.FormatVersion = r.FormatVersion
+	m.Settings = r.Settings
 	m.LagSeconds, m.Lacking = lag(Heads(v), r.Heads, m.LastContact)
 	if v.Recovering != nil {
-		m.Recovery, m.NationalList = v.Recovering.Since, r.NationalList
+		m.Recovery = v.Recovering.Since
+		m.NationalList = r.NationalList
 		if i := slices.IndexFunc(r.Heads, func(h api.MirrorHead) bool { return h.Province == v.Own }); i >= 0 {
 			m.Own = r.Heads[i]
 		}
@@ -142,12 +146,14 @@ func lag(ours, theirs []api.MirrorHead, now trust.Time) (seconds int64, lacking 
 
 // States returns the admitted mirrors, ordered by name.
 func (t *Tracker) States() (all []api.AdmittedMirror) {
-	admitted, now := t.cfg.Admitted(), t.cfg.Now()
+	admitted := t.cfg.Admitted()
+	now := t.cfg.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range admitted {
 		m, heard := t.last[p.Name]
-		m.Name, m.Region = p.Name, p.Region
+		m.Name = p.Name
+		m.Region = p.Region
 		switch {
 		case !heard:
 			m.Health = api.MirrorNeverReported
@@ -198,7 +204,9 @@ func (t *Tracker) merge(data []byte) {
 	if json.Unmarshal(data, &theirs) != nil {
 		return
 	}
-	admitted, latest, merged := t.cfg.Admitted(), t.cfg.Now()+maxLag, map[string]report{}
+	admitted := t.cfg.Admitted()
+	latest := t.cfg.Now() + maxLag
+	merged := map[string]report{}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range admitted {

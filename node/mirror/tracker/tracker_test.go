@@ -70,7 +70,8 @@ func wantHealth(t *testing.T, b *Tracker, want ...api.MirrorHealth) {
 
 func TestReportsReachOtherNodesAndSurviveRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		first, cfg := Open(config(t)), config(t)
+		first := Open(config(t))
+		cfg := config(t)
 		ahead := config(t)
 		ahead.Now = func() trust.Time { return cfg.Now() + 86400 }
 		wrongClock := Open(ahead)
@@ -91,7 +92,8 @@ func TestReportsReachOtherNodesAndSurviveRestart(t *testing.T) {
 }
 
 func TestMetricsOfRulesAndPageExist(t *testing.T) {
-	b, all := Open(config(t)), prometheus.NewRegistry()
+	b := Open(config(t))
+	all := prometheus.NewRegistry()
 	b.Note("suzhou", new(api.MirrorReport))
 	all.MustRegister(b)
 	var exported []string

@@ -40,7 +40,8 @@ func OfNode(listening func() string) feature.Feature {
 	n := &node{others: map[string]member{}}
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
-			n.host, n.own = host, member{ownURL(host.Config, listening()), cmp.Or(host.Config.API.Region, host.Config.Province)}
+			n.host = host
+			n.own = member{ownURL(host.Config, listening()), cmp.Or(host.Config.API.Region, host.Config.Province)}
 			return nil
 		},
 		Routes: func(s *route.Shared) []route.Route { return routes(s, n.list) },

@@ -61,7 +61,9 @@ func (l *Log) cursorAt(leaf *statuslog.Leaf, events int) cursor {
 		}
 	}
 	sum := sm3.Sum(covered)
-	c.position, c.events, c.check = leaf.Position, events, binary.BigEndian.Uint64(sum[:])|1
+	c.position = leaf.Position
+	c.events = events
+	c.check = binary.BigEndian.Uint64(sum[:]) | 1
 	return c
 }
 

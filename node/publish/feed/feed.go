@@ -38,7 +38,8 @@ func (l *Log) Page(after string, limit int) (*api.Page, error) {
 		return nil, err
 	}
 	if reset != "" {
-		index, at = 0, cursor{}
+		index = 0
+		at = cursor{}
 	}
 	w := walk{log: l, histories: map[row][]statuslog.Entry{}, changes: []api.Change{}, limit: limit}
 	truncated := l.province.Truncated
@@ -100,7 +101,8 @@ func (w *walk) readTruncated(skip uint64) (passed uint64, err error) {
 		if w.full() {
 			return errFull
 		}
-		passed, w.work = passed+1, w.work+1
+		passed = passed + 1
+		w.work = w.work + 1
 		after, err := w.stateAfter(e, statuslog.EventRef{Position: math.MaxUint64})
 		if doubt := after.Doubt(); doubt != nil && doubt.Repeats(e) {
 			e.Ref = statuslog.EventRef{}

@@ -89,7 +89,11 @@ func newMemory(leaves byte) *memory {
 }
 
 func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
-	const valid, suspended, revoked = statuslog.StatusValid, statuslog.StatusSuspended, statuslog.StatusRevoked
+	const (
+		valid     = statuslog.StatusValid
+		suspended = statuslog.StatusSuspended
+		revoked   = statuslog.StatusRevoked
+	)
 	m := newMemory(0)
 	start := m.page("", 1).Next
 	m.add(suspended, 1, 2, 3)
@@ -118,7 +122,8 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 func TestVoidEndIsInTheRow(t *testing.T) {
 	m := newMemory(0)
 	end := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Effective: 500, Expires: 600}
-	m.truncated, m.Truncated = []statuslog.Entry{{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 900, Void: true, Event: end}}, 1
+	m.truncated = []statuslog.Entry{{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 900, Void: true, Event: end}}
+	m.Truncated = 1
 	m.add(statuslog.StatusValid, 1)
 	c := m.page("", 10).Changes
 	if len(c) != 2 || !c[0].Void || c[0].InDoubtAfter != 600 || c[1].InDoubtAfter != 600 || c[1].Status != statuslog.StatusValid {
@@ -129,7 +134,8 @@ func TestVoidEndIsInTheRow(t *testing.T) {
 func TestVoidLinkIsInTheRow(t *testing.T) {
 	m := newMemory(0)
 	link := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Effective: 500, Licence: &trust.Subject{2}}
-	m.truncated, m.Truncated = []statuslog.Entry{{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 900, Void: true, Event: link}}, 1
+	m.truncated = []statuslog.Entry{{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 900, Void: true, Event: link}}
+	m.Truncated = 1
 	c := m.page("", 10).Changes
 	if len(c) != 1 || !c[0].Void || !c[0].LinkInDoubt || c[0].Status != 0 || c[0].InDoubtAfter != 0 {
 		t.Errorf("Page() = %+v, want a row with a link in doubt, and without a status or an end", c)
@@ -147,7 +153,10 @@ func TestNewSubjectKeyResetsTheFeed(t *testing.T) {
 }
 
 func TestDoubtsReachTheTable(t *testing.T) {
-	const valid, doubt = statuslog.StatusValid, statuslog.StatusInDoubt
+	const (
+		valid = statuslog.StatusValid
+		doubt = statuslog.StatusInDoubt
+	)
 	m := newMemory(0)
 	m.add(valid, 1)
 	m.add(statuslog.StatusRevoked, 2, 3)
@@ -155,7 +164,8 @@ func TestDoubtsReachTheTable(t *testing.T) {
 	m.NotCounting = registry.Uncounted{{Position: 1, Why: string(statuslog.OutsideSpan)}}
 	for _, subject := range []byte{1, 4, 5, 6} {
 		event := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{subject}, Status: statuslog.StatusRevoked, Effective: 1}
-		m.truncated, m.Truncated = append(m.truncated, statuslog.Entry{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 1001, Void: true, Event: event}), m.Truncated+1
+		m.truncated = append(m.truncated, statuslog.Entry{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 1001, Void: true, Event: event})
+		m.Truncated = m.Truncated + 1
 	}
 	for limit := 1; limit < 9; limit++ {
 		var table [7]statuslog.Status
@@ -174,7 +184,8 @@ func TestDoubtsReachTheTable(t *testing.T) {
 func TestDisputesHaveTheirOwnRow(t *testing.T) {
 	m := newMemory(1)
 	for i, disputed := range []bool{true, true, false} {
-		e, n := statuslog.DisputeEvent(trust.Subject{1}, disputed), uint64(i+1)
+		e := statuslog.DisputeEvent(trust.Subject{1}, disputed)
+		n := uint64(i + 1)
 		e.Effective = trust.Time(n)
 		b := statuslog.Batch{Province: m.Code, Authority: statuslog.DisputeAuthority, Operator: true, Number: n, Time: 1000, Events: []statuslog.Event{e}}
 		m.all = append(m.all, statuslog.Leaf{Position: n, Recorded: 1000, Signed: trusttest.Must(b.Sign(key))})
@@ -209,8 +220,10 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 		{"an unread leaf stops counting", func(m *memory) { m.NotCounting = forged(3) }, "", 1},
 		{"an upstream reports other truncated events", func(m *memory) { m.reported = 7 }, api.ResetRewritten, 5},
 		{"the pin of a compromised epoch removes an unread leaf", func(m *memory) {
-			m.truncated, m.Truncated = trusttest.Must(m.events(row{"A", statuslog.KindCredential, trust.Subject{5}})), 1
-			m.all, m.truncated[0].Void = m.all[:4], true
+			m.truncated = trusttest.Must(m.events(row{"A", statuslog.KindCredential, trust.Subject{5}}))
+			m.Truncated = 1
+			m.all = m.all[:4]
+			m.truncated[0].Void = true
 		}, api.ResetRewritten, 5},
 		{"a restore loses the leaf", func(m *memory) { m.all = m.all[:2] }, api.ResetRewritten, 2},
 		{"and its position is reused", func(m *memory) {

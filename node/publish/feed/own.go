@@ -64,7 +64,8 @@ func (l *Log) batchesOf(r *state.ReadTx, authority string, at cursor) (*api.OwnB
 	if reset == "" && at.check != 0 {
 		next++
 	}
-	p, size := l.province, 0
+	p := l.province
+	size := 0
 	page := &api.OwnBatches{Province: p.Code, Standing: l.standing, TrustList: p.List.Digest, Reset: reset, Batches: []api.OwnBatch{}, Next: at.String()}
 	page.Overdue = slices.Contains(l.overdue, authority)
 	if reset == "" && next == p.Log.Size {
@@ -97,6 +98,7 @@ func (l *Log) batchesOf(r *state.ReadTx, authority string, at cursor) (*api.OwnB
 			return nil, err
 		}
 	}
-	page.Next, page.More = l.cursorAt(last, wholeLeaf).String(), next < p.Log.Size
+	page.Next = l.cursorAt(last, wholeLeaf).String()
+	page.More = next < p.Log.Size
 	return page, nil
 }

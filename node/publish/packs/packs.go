@@ -78,7 +78,8 @@ func (m *Maker) Make(ctx context.Context, in *api.PackRequest) ([]byte, error) {
 	case <-ctx.Done():
 		return nil, trust.Refuse(trust.NotReady, "other offline packs are being made")
 	}
-	m.budget, m.partCollector = budget.New(budget.Second, nil), newPartCollector(in.Have)
+	m.budget = budget.New(budget.Second, nil)
+	m.partCollector = newPartCollector(in.Have)
 	defer func() { m.partCollector = nil }()
 	r := m.cfg.Source.ReadTx()
 	defer r.Close()
@@ -181,7 +182,8 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 	if err != nil {
 		return nil, err
 	}
-	now, p := m.now(r.View), r.Published().Provinces[code]
+	now := m.now(r.View)
+	p := r.Published().Provinces[code]
 	if !p.Counts() || r.View.Age(code, now).Freshness == registry.Unavailable || pack.CheckHead(p.Head, entry, r.View.National.Policy, now) != nil {
 		return nil, nil
 	}

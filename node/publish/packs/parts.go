@@ -39,7 +39,9 @@ func (p *partCollector) offer(x part) pack.Ref {
 	if !p.has[x.ref.Digest] && p.size < pack.AnswerBytes && p.err == nil {
 		var content []byte
 		content, p.err = x.content()
-		p.parts, p.size, p.has[x.ref.Digest] = append(p.parts, content), p.size+len(content), true
+		p.parts = append(p.parts, content)
+		p.size = p.size + len(content)
+		p.has[x.ref.Digest] = true
 	}
 	return x.ref
 }

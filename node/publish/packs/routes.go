@@ -76,7 +76,8 @@ func (h *handler) download(c *route.Call) error {
 	if err := c.ReadJSON(nil, maxPackRequest, &in); err != nil {
 		return err
 	}
-	chosen, authorities := map[trust.Province]bool{}, 0
+	chosen := map[trust.Province]bool{}
+	authorities := 0
 	for _, choice := range in.Provinces {
 		chosen[choice.Province] = true
 		authorities += len(choice.Authorities)

@@ -41,7 +41,8 @@ func TestSlowAddressesCannotTakeAllPacks(t *testing.T) {
 	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
 		c.More = func(f *apitest.Front) []route.Route { return packs.Routes(f.Shared, smallPack) }
 	})
-	statuses, resume := make(chan int), make(chan struct{})
+	statuses := make(chan int)
+	resume := make(chan struct{})
 	var group sync.WaitGroup
 	defer group.Wait()
 	defer close(resume)

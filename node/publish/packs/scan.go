@@ -93,7 +93,9 @@ func (m *Maker) scanned(r *state.ReadTx, published *registry.Province, now trust
 		return nil, err
 	}
 	s.pauseEnd = m.cfg.Clock().Add(min(time.Duration(s.events)*scanPausePerEvent, maxScanPause))
-	m.scans[p.Code], s.credentials, s.history = s, nil, pack.History{}
+	m.scans[p.Code] = s
+	s.credentials = nil
+	s.history = pack.History{}
 	return s, nil
 }
 
@@ -137,14 +139,16 @@ func (s *scan) read(r *state.ReadTx, code trust.Province, now trust.Time, b *bud
 	if err != nil {
 		return err
 	}
-	s.kinds, s.next = s.kinds[1:], trust.Subject{}
+	s.kinds = s.kinds[1:]
+	s.next = trust.Subject{}
 	return nil
 }
 
 // record adds the entries of one authority about one subject to the history. Only the state after the last entry must be exact. The
 // earlier ones keep old layers as they were, so a cheap guess serves.
 func (s *scan) record(authority string, subject trust.Subject, entries []statuslog.Entry, now trust.Time) {
-	kind, was := s.kinds[0], false
+	kind := s.kinds[0]
+	was := false
 	for i := range entries {
 		is := entries[i].Adverse()
 		if i == len(entries)-1 {

@@ -58,7 +58,8 @@ func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 	defer r.Close()
 	m := New(Config{Clock: func() time.Time { return now }})
 	for want, at := range []time.Time{now.Add(time.Minute), end.Std().Add(-time.Hour)} {
-		now, m.budget = at, budget.New(budget.Second, nil)
+		now = at
+		m.budget = budget.New(budget.Second, nil)
 		s := trusttest.Must(m.scanned(r, r.View.Provinces[sample.Code], trust.TimeOf(now)))
 		if s.whole.subjects != want {
 			t.Errorf("%v before the end, the sets have %d subjects, want %d", end.Sub(trust.TimeOf(now)), s.whole.subjects, want)
@@ -97,8 +98,10 @@ func TestAProvinceThatDroppedASubjectKeyIsOmitted(t *testing.T) {
 	r := p.Registry.ReadTx()
 	defer r.Close()
 	for _, dropped := range []bool{false, true} {
-		view, own := *r.View, *r.View.Provinces[sample.Code]
-		view.Provinces, own.KeyDropped = maps.Clone(view.Provinces), dropped
+		view := *r.View
+		own := *r.View.Provinces[sample.Code]
+		view.Provinces = maps.Clone(view.Provinces)
+		own.KeyDropped = dropped
 		view.Provinces[sample.Code] = &own
 		m := New(Config{Source: p.Registry, Clock: time.Now, Dir: t.TempDir()})
 		m.partCollector = newPartCollector(nil)

@@ -72,7 +72,10 @@ func (s *Service) Feature(mirrors func() []api.SettingsPeer) feature.Feature {
 	return feature.Feature{
 		Step: "reading the replicated province settings",
 		Open: func(h *feature.Host) error {
-			s.host, s.own, s.mirrors, s.log = h, h.Settings, mirrors, h.Log.With("part", "settings")
+			s.host = h
+			s.own = h.Settings
+			s.mirrors = mirrors
+			s.log = h.Log.With("part", "settings")
 			return s.read()
 		},
 		Routes: s.routes,
@@ -117,7 +120,8 @@ func (s *Service) read() error {
 		c.held = last.held
 	}
 	c.own = s.own.Current()
-	d, held := c.own.Document, c.held.Of(s.own.Signer())
+	d := c.own.Document
+	held := c.held.Of(s.own.Signer())
 	if d.Number > held.Number {
 		c.lacking.Document = state.SettingsDocument{Signer: s.own.Signer(), Number: d.Number, Digest: d.Digest, Raw: d.Raw}
 	}
@@ -132,7 +136,8 @@ func (s *Service) read() error {
 // follow calls read after each change of the state.
 func (s *Service) follow(ctx context.Context) error {
 	for {
-		changed, replaced := s.host.Source.Changed(), s.own.Current().Replaced
+		changed := s.host.Source.Changed()
+		replaced := s.own.Current().Replaced
 		if err := s.read(); err != nil && ctx.Err() == nil {
 			s.log.Warn("reading the replicated province settings", "error", err)
 		}
@@ -184,7 +189,8 @@ func (s *Service) exchange(ctx context.Context, send bool) {
 	var t transfer
 	own := s.own.Current()
 	if send {
-		t.Envelope, t.Removals = own.Document.Raw, own.Removals
+		t.Envelope = own.Document.Raw
+		t.Removals = own.Removals
 	}
 	ctx, cancel := context.WithTimeout(ctx, exchangeWait)
 	defer cancel()
@@ -222,8 +228,12 @@ func (s *Service) peers() (all []api.SettingsPeer) {
 
 // State describes the settings at this node, the other members and the joined mirrors. It does not wait.
 func (s *Service) State() api.SettingsState {
-	own, c, out := s.own.Current(), s.compared.Load(), s.own.State()
-	out.Replicated, out.Restored, out.Peers = c.replicated && c.own == own, c.held.Restored, s.peers()
+	own := s.own.Current()
+	c := s.compared.Load()
+	out := s.own.State()
+	out.Replicated = c.replicated && c.own == own
+	out.Restored = c.held.Restored
+	out.Peers = s.peers()
 	for _, m := range s.mirrors() {
 		m.Following = !m.Has.Same(own.Stamp) && s.host.Now() < own.Since+trust.Time(mirrorDelay)
 		out.Peers = append(out.Peers, m)

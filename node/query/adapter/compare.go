@@ -17,7 +17,8 @@ func (l *Licence) HeldBy(h query.Holder) query.Match { return names.HeldBy(h, l.
 func (l *Licence) AllFields() map[string]string {
 	var holders, numbers []string
 	for _, h := range l.Holders {
-		holders, numbers = append(holders, h.Name), append(numbers, h.Number)
+		holders = append(holders, h.Name)
+		numbers = append(numbers, h.Number)
 	}
 	all := map[string]string{}
 	maps.Copy(all, l.Fields)

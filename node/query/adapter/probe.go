@@ -116,13 +116,15 @@ func (p Probe) absent(ctx context.Context, sample Licence) error {
 	r := p.request(p.Sample)
 	requests := []FindRequest{r, r}
 	if r.LocalNumber != "" {
-		requests[0].LocalNumber, requests[1].Type = rand.Text(), sample.Type[:len(sample.Type)-3]+"000"
+		requests[0].LocalNumber = rand.Text()
+		requests[1].Type = sample.Type[:len(sample.Type)-3] + "000"
 	} else {
 		l, err := identifier.NewLicence(sample.Type, sample.Authority, rand.Text(), 1)
 		if err != nil {
 			return err
 		}
-		requests[0].Identifier, requests = l.Text(), requests[:1]
+		requests[0].Identifier = l.Text()
+		requests = requests[:1]
 	}
 	for _, r := range requests {
 		if _, err := p.find(ctx, r); err != nil { // Found.Check refuses any other licence

@@ -31,7 +31,8 @@ func (c calendar) due(steps []api.ObjectionStep) trust.Time {
 
 // incomplete reports whether the deadline of an open objection counts days of a year without configured holidays. It may then be too early.
 func (c calendar) incomplete(steps []api.ObjectionStep) bool {
-	start, due := steps[min(1, len(steps)-1)].Time, c.due(steps)
+	start := steps[min(1, len(steps)-1)].Time
+	due := c.due(steps)
 	return !due.IsZero() && due >= (*config.Objections)(&c).HolidaysKnownUntil(start+24*3600)
 }
 

@@ -127,7 +127,8 @@ func (s *Service) exchange(ctx context.Context, r *record) query.Outcome {
 	p, a := s.send(ctx, r)
 	var reason string
 	if a.Outcome != query.Answered {
-		p, reason = progress{r.Steps, r.Due, r.HolidaysUnknown}, cmp.Or(a.Reason, string(a.Outcome))
+		p = progress{r.Steps, r.Due, r.HolidaysUnknown}
+		reason = cmp.Or(a.Reason, string(a.Outcome))
 		if r.state() == api.ObjectionSending && (a.Outcome == query.NotFound || a.Outcome == query.Malformed || reason == "not-offered" || reason == "wrong-home") {
 			p.Steps = []api.ObjectionStep{r.Steps[0], {State: api.ObjectionRefused, Time: s.cfg.Now()}}
 		}
@@ -137,7 +138,10 @@ func (s *Service) exchange(ctx context.Context, r *record) query.Outcome {
 	} else if p.Due == r.Due && p.HolidaysUnknown == r.HolidaysUnknown && reason == r.Reason {
 		return a.Outcome
 	}
-	r.Steps, r.Due, r.HolidaysUnknown, r.Reason = p.Steps, p.Due, p.HolidaysUnknown, reason
+	r.Steps = p.Steps
+	r.Due = p.Due
+	r.HolidaysUnknown = p.HolidaysUnknown
+	r.Reason = reason
 	s.report("storing the progress of an objection", s.storage.save(ctx, r))
 	return a.Outcome
 }

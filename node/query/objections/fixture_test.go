@@ -23,7 +23,8 @@ import (
 )
 
 const (
-	guangdong, shanghai trust.Province = "440000", "310000"
+	guangdong trust.Province = "440000"
+	shanghai  trust.Province = "310000"
 
 	cardType = "11990000000000001G001"
 	day      = 24 * 3600
@@ -64,7 +65,8 @@ func newWorld(t testing.TB) *world {
 	nation := trusttest.NewWorld(trusttest.Config{Time: w.now})
 	p := nation.Admit(guangdong)
 	code := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{cardType}}).Code
-	n, l := nation.NextNational(nil), p.NextList(func(l *list.List) { l.SubjectKeyDigest = w.key.Digest() })
+	n := nation.NextNational(nil)
+	l := p.NextList(func(l *list.List) { l.SubjectKeyDigest = w.key.Digest() })
 	w.view = registry.New(registry.View{
 		Own:      guangdong,
 		National: n,
@@ -72,7 +74,9 @@ func newWorld(t testing.TB) *world {
 			guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Indexed(), Head: p.NextHead(w.now, nil)},
 		},
 	})
-	w.police, w.home, w.away = Caller{code, code}, w.newProvince(guangdong), w.newProvince(shanghai)
+	w.police = Caller{code, code}
+	w.home = w.newProvince(guangdong)
+	w.away = w.newProvince(shanghai)
 	w.claim = api.Complaint{Identifier: w.version(1), Item: "certificateHolderName", Ground: "姓名应为示例甲"}
 	return w
 }
@@ -152,7 +156,8 @@ func (p *province) count(side, condition string) float64 {
 }
 
 func (p *province) restart(keys ...[32]byte) {
-	p.cfg.Keys, p.onAppend = keys, nil
+	p.cfg.Keys = keys
+	p.onAppend = nil
 	p.Service = New(p.cfg)
 }
 

@@ -97,7 +97,8 @@ func (s *Service) maintain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, roundEvery)
 	defer cancel()
 	oldest := s.cfg.Now().Add(-time.Duration(cmp.Or(s.cfg.Settings().KeepDays, 180)) * 24 * time.Hour)
-	counts, credentials := objectionCounts{}, map[string][]*record{}
+	counts := objectionCounts{}
+	credentials := map[string][]*record{}
 	var expired, outdated []*record
 	refused := map[[2]string][]*record{} // by province and filer
 	err := s.storage.scan(ctx, func(r *record) {
@@ -150,7 +151,10 @@ func (s *Service) maintain(ctx context.Context) error {
 	return err
 }
 
-const sideHome, sideFiling = "home", "filing"
+const (
+	sideHome   = "home"
+	sideFiling = "filing"
+)
 
 // objectionCounts counts objections by side and condition.
 type objectionCounts map[[2]string]float64

@@ -32,7 +32,9 @@ func TestAcrossProvinces(t *testing.T) {
 				{Province: "440000", Nodes: 3, Store: "gbt36906"}, {Province: "310000"},
 			},
 		})
-		home, counter, store := f.Clusters[0], f.Clusters[1].Nodes[0], f.Stores["440000"]
+		home := f.Clusters[0]
+		counter := f.Clusters[1].Nodes[0]
+		store := f.Stores["440000"]
 		id, file, err := store.Issue("示例甲", "990000199001010017")
 		check(err)
 		unissued := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, store.Authority.Code, "NEW", 1)).Text()

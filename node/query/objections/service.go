@@ -198,7 +198,8 @@ func (s *Service) decideOnce(ctx context.Context, who Caller, id trust.Digest, d
 			return none, err
 		}
 	}
-	r.Changed, r.FlagPending = s.cfg.Now(), r.FlagPending || disputes(r.state()) != disputes(d.State)
+	r.Changed = s.cfg.Now()
+	r.FlagPending = r.FlagPending || disputes(r.state()) != disputes(d.State)
 	r.Steps = append(r.Steps, api.ObjectionStep{State: d.State, Time: r.Changed, Note: d.Note, Successor: d.Successor})
 	if err := s.storage.save(ctx, r); err != nil {
 		return none, err
@@ -249,7 +250,8 @@ func (s *Service) show(who Caller, r *record) api.Objection {
 		HolidaysUnknown: s.holidaysUnknown(r),
 	}
 	if zh, en := queries.Explain(query.Answer{Reason: r.Reason}); zh != "" {
-		o.ZH, o.EN = o.ZH+"（"+zh+"）", o.EN+" ("+en+")"
+		o.ZH = o.ZH + "（" + zh + "）"
+		o.EN = o.EN + " (" + en + ")"
 	}
 	if s.issues(who, r) && o.State != api.ObjectionSending {
 		o.Next = slices.Clone(current.next)

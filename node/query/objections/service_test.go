@@ -41,7 +41,9 @@ func TestWorkingDays(t *testing.T) {
 
 func TestSeveralObjectionsShareOneFlag(t *testing.T) {
 	w := newWorld(t)
-	first, second, third := w.file(), trusttest.Must(w.home.File(t.Context(), Caller{Filer: Holders}, "", w.claim)), w.file()
+	first := w.file()
+	second := trusttest.Must(w.home.File(t.Context(), Caller{Filer: Holders}, "", w.claim))
+	third := w.file()
 	w.want(w.decide(first, uphold), state.Conflict)
 	w.want(w.decide(third, api.Decision{State: api.ObjectionRefused}), trust.Malformed)
 	w.want(w.decide(third, api.Decision{State: api.ObjectionRefused, Note: "重复"}), "")
@@ -135,11 +137,14 @@ func TestDelivery(t *testing.T) {
 		"skipped step":       {query.Answered, answer(`{"steps":[{"state":"checking","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`), api.ObjectionSending, api.ObjectionFiled, 1},
 	} {
 		w := newWorld(t)
-		w.stored, w.forged = row.stored, row.forged
+		w.stored = row.stored
+		w.forged = row.forged
 		first := w.file()
-		w.stored, w.forged = query.Answered, nil
+		w.stored = query.Answered
+		w.forged = nil
 		w.want(w.away.exchangeAll(t.Context()), "")
-		then, n := w.away.all(hall)[0], len(w.home.all(w.police))
+		then := w.away.all(hall)[0]
+		n := len(w.home.all(w.police))
 		if first.State != row.first || then.State != row.then || n != row.atHome {
 			t.Errorf("%s: %s, then %s, %d at home; want %+v", name, first.State, then.State, n, row)
 		}
@@ -191,7 +196,8 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 
 func TestRefusedObjectionsLeaveTheQuotaFree(t *testing.T) {
 	w := newWorld(t)
-	w.away.cfg.Settings().Quota, w.stored = 4, query.NotFound
+	w.away.cfg.Settings().Quota = 4
+	w.stored = query.NotFound
 	var last api.Objection
 	for range 5 {
 		w.now++

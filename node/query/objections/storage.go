@@ -137,7 +137,9 @@ func (s *storage) save(ctx context.Context, r *record) error {
 	if err != nil {
 		return err
 	}
-	r.Active, r.Keys, r.Sealed = isOpen(r.state()) || r.FlagPending, nil, sm4.New(raw).Encrypt(plain, r.id[:])
+	r.Active = isOpen(r.state()) || r.FlagPending
+	r.Keys = nil
+	r.Sealed = sm4.New(raw).Encrypt(plain, r.id[:])
 	for _, key := range s.keys {
 		r.Keys = append(r.Keys, key.Encrypt(raw[:], r.id[:]))
 	}

@@ -84,7 +84,8 @@ func (h *Home) pollConsent(ctx context.Context, q *query.Query, id string) (quer
 	case !d.Granted:
 		s.State = query.ConsentRefused
 	default:
-		s.State, s.Purpose = query.ConsentGranted, p.Purpose
+		s.State = query.ConsentGranted
+		s.Purpose = p.Purpose
 		s.Grants = []query.ConsentGrant{{Identifier: p.Identifier, HolderCode: h.makeCode(permissionFor(p, d), key.Expires, key.Name)}}
 	}
 	return consentAnswer(s)

@@ -19,7 +19,8 @@ func TestBothNodesCheckCopies(t *testing.T) {
 	f := newFixture(t)
 	f.cfg.Settings().Rights = []config.Right{{Province: string(shanghai), Authority: "*", Operations: []string{"copy"}}}
 	f.restart()
-	police, forger := ofdtest.Holder{Certificate: f.police.Certificate, Key: f.police.Key}, ofdtest.NewAuthority(t, f.police.Code).Signer
+	police := ofdtest.Holder{Certificate: f.police.Certificate, Key: f.police.Key}
+	forger := ofdtest.NewAuthority(t, f.police.Code).Signer
 	original := func(by ofdtest.Holder, id string) []byte {
 		seal := ofdtest.Seal{Version: 4, Maker: police, Signers: [][]byte{by.Certificate.Raw}, Created: f.now, From: f.now, Until: f.now + 1}
 		return trusttest.Must(trusttest.Must(ofdbuild.Document("ZZBS", id).Seal(seal.Make(t), by.Key, by.Certificate.Raw, f.now)).Zip())
@@ -42,9 +43,11 @@ func TestBothNodesCheckCopies(t *testing.T) {
 		f.store = func(q query.Query) query.Answer {
 			return query.Answer{Outcome: query.Answered, Format: "pdf", File: file(q)}
 		}
-		want, format := "bad-copy", ""
+		want := "bad-copy"
+		format := ""
 		if name == "good" {
-			want, format = "answered", "ofd"
+			want = "answered"
+			format = "ofd"
 		}
 		for side, node := range map[string]Answerer{"home": f.home, "sender": NewSender(asking, nil, f.store)} {
 			a := node.Ask(t.Context(), f.query(query.Copy))
@@ -87,7 +90,10 @@ func TestFilesInMemoryAreBounded(t *testing.T) {
 
 func TestTheNodeNamesTheReceiver(t *testing.T) {
 	f := newFixture(t)
-	const hall, unknown = "12310000000000091A", "12310000000000092B"
+	const (
+		hall    = "12310000000000091A"
+		unknown = "12310000000000092B"
+	)
 	cfg := f.cfg
 	cfg.Settings().Offices = map[string]string{hall: "示例区政务服务中心"}
 	listed := cfg.Registry.View().Provinces[cfg.Own].List.Evaluated().Anchors[0]
@@ -98,7 +104,8 @@ func TestTheNodeNamesTheReceiver(t *testing.T) {
 			return query.Answer{Outcome: query.NotFound}
 		}
 		q := f.query(query.Copy)
-		q.Authority, q.AuthorityName = identifier.USCC(code), "chosen by the requester"
+		q.Authority = identifier.USCC(code)
+		q.AuthorityName = "chosen by the requester"
 		NewSender(cfg, f.store, nil).Ask(t.Context(), q)
 		if got != want {
 			t.Errorf("the name of %s = %q, want %q", code, got, want)

@@ -96,7 +96,8 @@ func (in *inquiry) findInAdapter(ctx context.Context, s *limitedStore, credentia
 		if err != nil {
 			return nil, err
 		}
-		in.concerns, all = append(in.concerns, c), append(all, query.Found{Identifier: c.Text(), LocalName: l.LocalName(), Name: l.Fields[dialect.Title]})
+		in.concerns = append(in.concerns, c)
+		all = append(all, query.Found{Identifier: c.Text(), LocalName: l.LocalName(), Name: l.Fields[dialect.Title]})
 	}
 	return all, err
 }

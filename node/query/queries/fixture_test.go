@@ -23,7 +23,8 @@ import (
 )
 
 const (
-	guangdong, shanghai trust.Province = "440000", "310000"
+	guangdong trust.Province = "440000"
+	shanghai  trust.Province = "310000"
 
 	cardType = "11990000000000001G001"
 	name     = "示例甲"
@@ -65,7 +66,8 @@ func newFixture(t testing.TB) *fixture {
 	f.police = p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{cardType}})
 	n := w.NextNational(nil)
 	l := p.NextList(func(l *list.List) {
-		l.SubjectKeyDigest, l.Anchors[0].Formats = f.key.Digest(), []string{"OFD"}
+		l.SubjectKeyDigest = f.key.Digest()
+		l.Anchors[0].Formats = []string{"OFD"}
 		l.Anchors[0].Roles = []list.Role{list.RoleIssuer, list.RoleSealMaker}
 	})
 	f.view = registry.New(registry.View{
@@ -82,7 +84,9 @@ func newFixture(t testing.TB) *fixture {
 	db := trusttest.Must(store.Open(store.Config{FS: store.Disk, Dir: t.TempDir(), Logger: log}))
 	empty := trusttest.Must(db.View())
 	defer empty.Close()
-	f.machine, f.batch, f.store = trusttest.Must(state.Load(guangdong, empty)), db.NewBatch(), f.honest
+	f.machine = trusttest.Must(state.Load(guangdong, empty))
+	f.batch = db.NewBatch()
+	f.store = f.honest
 	t.Cleanup(func() {
 		f.batch.Drop()
 		db.Close()
@@ -215,4 +219,11 @@ func (f *fixture) ReadNotes(read func(store.Reader) error) error {
 	return read(f.batch)
 }
 
-const active, notYetValid, suspended, expired, revoked, unknown = query.Active, query.NotYetValid, query.Suspended, query.Expired, query.Revoked, query.Unknown
+const (
+	active      = query.Active
+	notYetValid = query.NotYetValid
+	suspended   = query.Suspended
+	expired     = query.Expired
+	revoked     = query.Revoked
+	unknown     = query.Unknown
+)

@@ -50,7 +50,8 @@ type guesses struct {
 // province has its own, so it cannot lock a person out elsewhere.
 func (g *guesses) quotas(q *query.Query, window trust.Time) (all map[state.NoteKey]int, personal, failures []state.NoteKey) {
 	name := names.Key(q.Holder.Name) // all spellings of a person share the counters
-	group, about := "misses", map[string]string{"name": name, "number": names.NumberKey(q.Holder.Number), "identifier": q.Identifier}
+	group := "misses"
+	about := map[string]string{"name": name, "number": names.NumberKey(q.Holder.Number), "identifier": q.Identifier}
 	switch q.Operation {
 	case query.Consent:
 		group = "consents"
@@ -59,14 +60,17 @@ func (g *guesses) quotas(q *query.Query, window trust.Time) (all map[state.NoteK
 	case query.Status:
 		about = nil
 	case query.Search: // most people lack most types, so only many numbers for one name are suspect
-		group, about = "searches "+string(q.Authority), map[string]string{q.Type: name}
+		group = "searches " + string(q.Authority)
+		about = map[string]string{q.Type: name}
 	case namedSearch: // and many names for one number
-		group, about = "named-searches", map[string]string{q.Type: about["number"]}
+		group = "named-searches"
+		about = map[string]string{q.Type: about["number"]}
 	}
 	key := func(kind, value string) state.NoteKey {
 		return g.cfg.noteKey(state.Counters, window, group, string(q.From), kind, value)
 	}
-	all, requester := map[state.NoteKey]int{}, names.NumberKey(string(q.Authority))
+	all = map[state.NoteKey]int{}
+	requester := names.NumberKey(string(q.Authority))
 	for kind, value := range about {
 		if value != "" {
 			all[key(kind, value)] = cmp.Or(g.cfg.Settings().MissesPerPerson, defaultPerPerson)
@@ -75,10 +79,12 @@ func (g *guesses) quotas(q *query.Query, window trust.Time) (all map[state.NoteK
 	personal = slices.Collect(maps.Keys(all))
 	perRequester := cmp.Or(g.cfg.Settings().MissesPerRequester, defaultPerRequester)
 	if q.Operation != query.Search && q.Operation != namedSearch {
-		all[key("requester", requester)], all[key("province", "")] = perRequester, perRequester*requestersPerProvince
+		all[key("requester", requester)] = perRequester
+		all[key("province", "")] = perRequester * requestersPerProvince
 		if q.Operation == query.Code {
 			failures = []state.NoteKey{key("requester's failures", requester), key("province's failures", "")}
-			all[failures[0]], all[failures[1]] = perRequester*failuresPerMiss, perRequester*failuresPerMiss*requestersPerProvince
+			all[failures[0]] = perRequester * failuresPerMiss
+			all[failures[1]] = perRequester * failuresPerMiss * requestersPerProvince
 		}
 	}
 	return all, personal, failures
@@ -133,7 +139,8 @@ func (g *guesses) reserve(keys []state.NoteKey, window trust.Time) map[state.Not
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.window != window {
-		g.window, g.hits = window, map[state.NoteKey]int{}
+		g.window = window
+		g.hits = map[state.NoteKey]int{}
 		maps.DeleteFunc(g.open, func(key state.NoteKey, _ int) bool { return key.Expires < window })
 	}
 	before := make(map[state.NoteKey]int, len(keys))

@@ -140,7 +140,10 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 		{query.Info, statuslog.StatusTransferred, unchanged, "status-unclear"},
 		{query.Info, statuslog.StatusTransferred, func(a *query.Answer) { a.Status = revoked }, "answered revoked"},
 		{query.Identity, statuslog.StatusValid, func(a *query.Answer) { a.Status = revoked }, "cannot-tell"},
-		{query.Identity, 0, func(a *query.Answer) { a.Found, a.Status = nil, revoked }, "cannot-tell"},
+		{query.Identity, 0, func(a *query.Answer) {
+			a.Found = nil
+			a.Status = revoked
+		}, "cannot-tell"},
 		{query.Identity, 0, func(a *query.Answer) { a.Fields[fieldNumber] = "99**" }, "cannot-tell"},
 		{query.Copy, statuslog.StatusRevoked, unchanged, "not-in-force"},
 		{query.Copy, statuslog.StatusTransferred, unchanged, "status-unclear"},
@@ -152,7 +155,8 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 		{query.Identity, 0, only(query.NotFound), "not-found"},
 		{query.Identity, 0, only(query.TryLater), "try-later"},
 	} {
-		f.loggedCredential, f.store = c.loggedCredential, func(q query.Query) query.Answer {
+		f.loggedCredential = c.loggedCredential
+		f.store = func(q query.Query) query.Answer {
 			a := f.honest(q)
 			c.change(&a)
 			return a
@@ -163,7 +167,9 @@ func TestStoreAnswersAreChecked(t *testing.T) {
 		}
 		f.want(q, c.want)
 	}
-	f.store, f.now = f.honest, f.now+trusttest.Day // the head is stale
+	// the head is stale
+	f.store = f.honest
+	f.now = f.now + trusttest.Day
 	f.want(f.query(query.Status), "answered unknown")
 }
 
@@ -174,9 +180,11 @@ func TestTenThousandGuesses(t *testing.T) {
 	var group sync.WaitGroup
 	guess := func(requester int) {
 		q := f.query([]query.Operation{query.Identity, query.Compare}[requester%2])
-		q.Authority, q.Holder.Name = identifier.USCC(trusttest.AuthorityCode(shanghai, requester)), name+strings.Repeat(" ", requester)
+		q.Authority = identifier.USCC(trusttest.AuthorityCode(shanghai, requester))
+		q.Holder.Name = name + strings.Repeat(" ", requester)
 		for i := range 200 {
-			q.Identifier, q.Holder.Number = "", fmt.Sprintf("E%08d", requester*200+i)
+			q.Identifier = ""
+			q.Holder.Number = fmt.Sprintf("E%08d", requester*200+i)
 			if f.home.Ask(t.Context(), q).Outcome == query.Answered {
 				answered.Add(1)
 			}
@@ -209,7 +217,8 @@ func TestTenThousandGuesses(t *testing.T) {
 func TestMissesOfOneRequester(t *testing.T) {
 	for raftErr, want := range map[error][2]string{nil: {"not-found", "too-many-guesses"}, state.ErrNoLeader: {"unavailable", "unavailable"}} {
 		f := newFixture(t)
-		f.cfg.Settings().MissesPerRequester, f.raftErr = 3, raftErr
+		f.cfg.Settings().MissesPerRequester = 3
+		f.raftErr = raftErr
 		f.restart()
 		q := f.query(query.Identity)
 		for _, guess := range []string{"1", "2", "3"} {
@@ -221,7 +230,8 @@ func TestMissesOfOneRequester(t *testing.T) {
 }
 
 func TestConsent(t *testing.T) {
-	f, ctx := newFixture(t), t.Context()
+	f := newFixture(t)
+	ctx := t.Context()
 	q := f.query(query.Consent)
 	send := func(r query.ConsentRequest, want string) (s query.ConsentState) {
 		t.Helper()
@@ -304,7 +314,8 @@ func TestUnlistedIssuerHasADestination(t *testing.T) {
 		{guangdong, "GD01", "home-unknown"},
 	} {
 		cfg := f.cfg
-		cfg.Own, f.id = c.own, trusttest.Must(identifier.NewLicence(cardType, c.issuer, "1", 1)).Text()
+		cfg.Own = c.own
+		f.id = trusttest.Must(identifier.NewLicence(cardType, c.issuer, "1", 1)).Text()
 		q := query.Query{Operation: query.Status, Authority: hall, Identifier: f.id}
 		if got := summary(NewSender(cfg, f.home, f.home).Ask(t.Context(), q)); got != c.want {
 			t.Errorf("Ask(issuer %s) at %s = %s, want %s", c.issuer, c.own, got, c.want)
@@ -319,7 +330,8 @@ func FuzzCodeAndConsent(z *testing.F) {
 	z.Fuzz(func(t *testing.T, code string, body []byte) {
 		for _, op := range []query.Operation{query.Info, query.Consent} {
 			q := f.query(op)
-			q.HolderCode, q.Body = code, body
+			q.HolderCode = code
+			q.Body = body
 			a := f.home.Ask(t.Context(), q)
 			if a.Check() != nil || a.Fields != nil || bytes.Contains(a.Body, []byte("holderCode")) {
 				t.Errorf("Ask(%s) = %+v, want no data", op, a)
@@ -391,7 +403,8 @@ func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 	} {
 		f := newFixture(t)
 		c.change(f)
-		status, info := f.home.Ask(t.Context(), f.query(query.Status)), f.home.Ask(t.Context(), f.withCode(query.Info))
+		status := f.home.Ask(t.Context(), f.query(query.Status))
+		info := f.home.Ask(t.Context(), f.withCode(query.Info))
 		sealed := f.home.Ask(t.Context(), f.withCode(query.Copy))
 		if sealed.Outcome != c.info || sealed.Reason != info.Reason {
 			t.Errorf("%s: copy = %s, want %s", name, summary(sealed), summary(info))

@@ -22,12 +22,24 @@ func TestQueryHasOneMeaning(t *testing.T) {
 		want   string
 	}{
 		{func(q *query.Query) { q.Fields = map[string]string{"ZZBS": f.other} }, "two-values"},
-		{func(q *query.Query) { q.Identifier, q.Fields = f.other, map[string]string{fieldIdentifier: f.id} }, "two-values"},
-		{func(q *query.Query) { q.Holder.Name, q.Fields = "示例乙", map[string]string{fieldName: name} }, "two-values"},
-		{func(q *query.Query) { q.Identifier, q.Holder.Name = "", "\u3000" }, "incomplete"},
+		{func(q *query.Query) {
+			q.Identifier = f.other
+			q.Fields = map[string]string{fieldIdentifier: f.id}
+		}, "two-values"},
+		{func(q *query.Query) {
+			q.Holder.Name = "示例乙"
+			q.Fields = map[string]string{fieldName: name}
+		}, "two-values"},
+		{func(q *query.Query) {
+			q.Identifier = ""
+			q.Holder.Name = "\u3000"
+		}, "incomplete"},
 		{func(q *query.Query) { q.Type = "11990000000000001G002" }, "different"},
 		{func(q *query.Query) { q.Fields = map[string]string{"CZZT": name + " "} }, "same active"},
-		{func(q *query.Query) { q.Operation, q.Body = query.Consent, []byte(`{"scanned":"of an accomplice"}`) }, "bad-form"},
+		{func(q *query.Query) {
+			q.Operation = query.Consent
+			q.Body = []byte(`{"scanned":"of an accomplice"}`)
+		}, "bad-form"},
 	} {
 		q := f.query(query.Compare)
 		c.change(&q)
@@ -59,7 +71,8 @@ func TestEveryRevealedMissCounts(t *testing.T) {
 			f.store = func(q query.Query) query.Answer { return c.store(f, q) }
 			q := f.query(c.op)
 			for i := range defaultPerPerson {
-				q.Identifier, q.Holder.Number = "", strconv.Itoa(i)
+				q.Identifier = ""
+				q.Holder.Number = strconv.Itoa(i)
 				f.want(q, c.want)
 			}
 			f.want(q, "too-many-guesses")
@@ -90,7 +103,8 @@ func TestEndedCredentialHidesNoOther(t *testing.T) {
 func TestOnlyAnIssuerRevokes(t *testing.T) {
 	f := newFixture(t)
 	for credentialType, want := range map[string]string{cardType: "answered revoked", "11990000000000001G002": "answered unknown"} {
-		f.id, f.loggedCredential = trusttest.Must(identifier.NewLicence(credentialType, "440100", "A1", 1)).Text(), statuslog.StatusRevoked
+		f.id = trusttest.Must(identifier.NewLicence(credentialType, "440100", "A1", 1)).Text()
+		f.loggedCredential = statuslog.StatusRevoked
 		f.want(f.query(query.Status), want)
 	}
 }
@@ -98,7 +112,8 @@ func TestOnlyAnIssuerRevokes(t *testing.T) {
 func TestOnlyTheHomeAnswers(t *testing.T) {
 	f := newFixture(t)
 	q := f.query(query.Status)
-	f.cfg.Own, q.Home = shanghai, "330000"
+	f.cfg.Own = shanghai
+	q.Home = "330000"
 	if got := summary(NewSender(f.cfg, nil, f.store).Ask(t.Context(), q)); got != "wrong-home" {
 		t.Errorf("Ask() = %s, want wrong-home", got)
 	}

@@ -80,7 +80,8 @@ func (in *inquiry) copy(ctx context.Context) (a query.Answer, err error) {
 	if err := in.identify(ctx); err != nil {
 		return query.Answer{}, err
 	}
-	q, c := &in.q, in.concerns[0]
+	q := &in.q
+	c := in.concerns[0]
 	switch {
 	case q.Until <= in.cfg.Now():
 		return a, errUntil
@@ -110,7 +111,8 @@ func (in *inquiry) compare(ctx context.Context) (query.Answer, error) {
 		}
 		a, err := in.askStore(ctx, c, query.Query{Operation: query.Compare, Type: c.Type, Holder: in.q.Holder, Fields: in.q.Fields})
 		if errors.Is(err, errNotFound) {
-			a.Match, err = query.NoRecord, nil
+			a.Match = query.NoRecord
+			err = nil
 		}
 		switch {
 		case err != nil || a.Match == "":
@@ -172,7 +174,8 @@ func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare
 			return best, err
 		}
 		if slices.Index(rank, match) >= slices.Index(rank, best.Match) {
-			best.Match, best.Status = match, status
+			best.Match = match
+			best.Status = status
 		}
 		if match == query.Same && !query.NotInForce(status) {
 			break

@@ -34,7 +34,8 @@ func (in *inquiry) record(a *query.Answer) error {
 	if len(in.concerns) == 0 || a.Outcome == query.Limited { // a flood must not bury the holder's other records
 		return nil
 	}
-	q, uses := &in.q, []wire.Use(nil)
+	q := &in.q
+	uses := []wire.Use(nil)
 	for _, c := range in.concerns {
 		use := wire.Use{
 			Time:      in.cfg.Now(),

@@ -40,7 +40,8 @@ func (s *codeQuery) released(c loggedCredential) query.Shown {
 	if l.Status != query.Active {
 		return l
 	}
-	whole, paper := s.request.Disclose && s.allowedByLaw(c.Type, query.Info), !s.live && !s.release.MatchOnly
+	whole := s.request.Disclose && s.allowedByLaw(c.Type, query.Info)
+	paper := !s.live && !s.release.MatchOnly
 	l.Fields = maps.Clone(all)
 	maps.DeleteFunc(l.Fields, func(name, _ string) bool {
 		return !whole && !slices.Contains(s.release.Fields, name) && (!paper || !slices.Contains(onPaper, name))
@@ -54,7 +55,8 @@ func (s *codeQuery) released(c loggedCredential) query.Shown {
 		if !slices.Contains(allowed, string(query.Info)) || !slices.Contains(allowed, string(query.Copy)) {
 			p.Operation = query.Operation(allowed[0])
 		}
-		l.Identifier, l.HolderCode = p.Identifier, s.home.makeCode(&p, s.cfg.Now()+codeLifetime, random())
+		l.Identifier = p.Identifier
+		l.HolderCode = s.home.makeCode(&p, s.cfg.Now()+codeLifetime, random())
 	}
 	return l
 }
@@ -73,7 +75,10 @@ func listedName(p *registry.Province, c loggedCredential) string {
 
 // maskedNames keeps the first character of each name that has more than one.
 func maskedNames(holders []query.Holder) string {
-	const mostNames, mostStars = 16, 8
+	const (
+		mostNames = 16
+		mostStars = 8
+	)
 	var names []string
 	for _, h := range holders {
 		if name := []rune(strings.TrimSpace(h.Name)); len(name) > 0 && len(names) < mostNames {

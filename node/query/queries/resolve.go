@@ -85,7 +85,8 @@ func (in *inquiry) code(ctx context.Context) (query.Answer, error) {
 	a, err := in.home.guesses.limit(ctx, &counted, func(ctx context.Context) (query.Answer, error) {
 		a, err := s.resolve(ctx)
 		if in.q.Holder.Name+in.q.Holder.Number == "" {
-			ofType, a.Match = a.Match, ""
+			ofType = a.Match
+			a.Match = ""
 		}
 		return a, err
 	})
@@ -105,7 +106,8 @@ func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 	if err = cmp.Or(err, errOfState[state]); err != nil {
 		return a, err
 	}
-	v, named := s.cfg.Registry.View(), identifier.Canonical(dialect.IdentifierIn(string(s.request.Code)))
+	v := s.cfg.Registry.View()
+	named := identifier.Canonical(dialect.IdentifierIn(string(s.request.Code)))
 	s.concerns = slices.DeleteFunc(s.concerns, func(c loggedCredential) bool {
 		return !speaksFor(v, s.cfg.Own, c.Type, c.Issuer) || (named != "" && c.record.Identifier != "" && c.Text() != named)
 	})
@@ -122,7 +124,8 @@ func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 		s.legalBasis = cmp.Or(s.legalBasis, basisCode)
 	}
 	var body query.CodeAnswer
-	a.Outcome, s.concerns = query.Answered, open
+	a.Outcome = query.Answered
+	s.concerns = open
 	if a.Match, open = s.matching(open); len(open) > query.MaxShown {
 		return a, errManyShown
 	} else if len(open) > 0 {
@@ -150,7 +153,8 @@ func (s *codeQuery) matching(all []loggedCredential) (match query.Match, same []
 		switch held := c.record.HeldBy(s.q.Holder); {
 		case s.q.Type != "" && s.q.Type != c.Type:
 		case held == query.Same:
-			match, same = held, append(same, c)
+			match = held
+			same = append(same, c)
 		case held == query.CannotTell && match != query.Same:
 			match = held
 		}

@@ -23,8 +23,9 @@ import (
 )
 
 const (
-	liveCode, printedCode = "https://app.example/Secret01", "https://paper.example/1234"
-	closedType            = "11990000000000001G009"
+	liveCode    = "https://app.example/Secret01"
+	printedCode = "https://paper.example/1234"
+	closedType  = "11990000000000001G009"
 )
 
 // A codeFixture asks a Home about codes. It is also the home's resolver, and its status log.
@@ -48,7 +49,8 @@ func newCodeFixture(t *testing.T) *codeFixture {
 	entry := &d.view.National.Provinces[0]
 	entry.CodeStarts = []pattern.Grant{{Start: codes[0].Start, Kind: pattern.Live}, {Start: codes[1].Start, Kind: pattern.Printed}}
 	d.view.Provinces[guangdong].Entry.Types = []string{"11990000000000001G*"}
-	d.cfg.Registry, d.cfg.Stores = d, []Store{{Settings: config.Store{Patterns: []string{"app", "paper"}, AllIdentifiers: true}, Adapter: d}}
+	d.cfg.Registry = d
+	d.cfg.Stores = []Store{{Settings: config.Store{Patterns: []string{"app", "paper"}, AllIdentifiers: true}, Adapter: d}}
 	d.show(d.card())
 	d.restart()
 	return d
@@ -68,7 +70,10 @@ func (d *codeFixture) card() adapter.Licence {
 // local returns a licence that has only a local number.
 func (d *codeFixture) local(credentialType, authority string) adapter.Licence {
 	l := d.card()
-	l.Identifier, l.LocalNumber, l.Type, l.Authority = "", "L1", credentialType, authority
+	l.Identifier = ""
+	l.LocalNumber = "L1"
+	l.Type = credentialType
+	l.Authority = authority
 	return l
 }
 
@@ -138,7 +143,8 @@ func TestWhatTheResolverSays(t *testing.T) {
 		d.wantShown(string(state), d.about(liveCode), want)
 	}
 	for failure, want := range map[error]string{adapter.ErrBadAnswer: "bad-store-answer", errors.New("nothing"): "store-unavailable"} {
-		d.failure, d.calls = failure, 0
+		d.failure = failure
+		d.calls = 0
 		d.wantShown(failure.Error(), d.about(liveCode), want)
 		if d.calls != 1 {
 			t.Errorf("%v: the resolver got the code %d times", failure, d.calls)
@@ -148,13 +154,16 @@ func TestWhatTheResolverSays(t *testing.T) {
 
 func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
 	d := newCodeFixture(t)
-	noPurpose, asPrinted := d.about(liveCode), query.CodeRequest{Code: []byte(liveCode), Pattern: "paper"}.Query(d.about(liveCode))
+	noPurpose := d.about(liveCode)
+	asPrinted := query.CodeRequest{Code: []byte(liveCode), Pattern: "paper"}.Query(d.about(liveCode))
 	noPurpose.Purpose = ""
 	d.wantShown("a look-alike", d.about("https://app.example.net/Secret01"), "not-its-code")
 	d.wantShown("another pattern", asPrinted, "not-its-code")
 	d.wantShown("no purpose", noPurpose, "purpose-needed")
-	cfg, q := d.cfg, d.about(liveCode)
-	cfg.Own, q.Home = shanghai, "330000"
+	cfg := d.cfg
+	q := d.about(liveCode)
+	cfg.Own = shanghai
+	q.Home = "330000"
 	sent := answerFunc(func(query.Query) query.Answer {
 		d.calls++
 		return query.Answer{}
@@ -166,7 +175,8 @@ func TestOnlyItsOwnCodeReachesAHome(t *testing.T) {
 
 func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	d := newCodeFixture(t)
-	both, local := d.card(), identifier.LocalName(cardType, d.police.Code, "L1")
+	both := d.card()
+	local := identifier.LocalName(cardType, d.police.Code, "L1")
 	both.LocalNumber = "l1  "
 	d.cfg.Settings().Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"address"}, HolderCode: []string{"info"}}}
 	d.cfg.Stores[0].Settings.LocalNumbers = true
@@ -201,14 +211,16 @@ func TestARecordWithoutItsIdentifier(t *testing.T) {
 	if v := d.verdictOnCode(); v.Result != verdict.Valid {
 		t.Errorf("from a store that reports all identifiers: %s %v, want valid", v.Result, v.Reasons)
 	}
-	d.cfg.Stores[0].Settings.AllIdentifiers, d.revoked = false, d.id
+	d.cfg.Stores[0].Settings.AllIdentifiers = false
+	d.revoked = d.id
 	d.restart()
 	if v := d.verdictOnCode(); v.Result != verdict.Indeterminate || !v.Has(verdict.IdentifierNotLinked) {
 		t.Errorf("revoked under an identifier that the store omits: %s %v, want %s", v.Result, v.Reasons, verdict.IdentifierNotLinked)
 	}
 	for _, number := range []string{"L1", "C2"} {
 		l := d.local(cardType, d.police.Code)
-		l.Fields["certificateNumber"], d.revoked = "C2", identifier.LocalName(cardType, d.police.Code, number)
+		l.Fields["certificateNumber"] = "C2"
+		d.revoked = identifier.LocalName(cardType, d.police.Code, number)
 		d.show(l)
 		if v := d.verdictOnCode(); v.Result != verdict.Invalid {
 			t.Errorf("revoked under the number %s: %s %v, want invalid", number, v.Result, v.Reasons)
@@ -249,9 +261,11 @@ func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 		{cardType, "", false},
 		{"11100000000013127D001", d.police.Code, false},
 	} {
-		want, relayed := "answered active:示**", "answered"
+		want := "answered active:示**"
+		relayed := "answered"
 		if !c.own {
-			want, relayed = "bad-store-answer", "home-overreaches"
+			want = "bad-store-answer"
+			relayed = "home-overreaches"
 		}
 		d.show(d.local(c.credentialType, c.authority))
 		d.wantShown(fmt.Sprint(c), d.about(liveCode), want)
@@ -265,7 +279,8 @@ func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 
 func TestACodeOfSomebodyElse(t *testing.T) {
 	type holders = []query.Holder
-	own, spouse := query.Holder{Name: name, Number: number}, query.Holder{Name: "示例乙", Number: "990000199001010025"}
+	own := query.Holder{Name: name, Number: number}
+	spouse := query.Holder{Name: "示例乙", Number: "990000199001010025"}
 	for what, c := range map[string]struct {
 		stated query.Holder
 		stored holders
@@ -283,8 +298,10 @@ func TestACodeOfSomebodyElse(t *testing.T) {
 		"another kind of paper": {query.Holder{Number: "E1234567", NumberType: "414"}, holders{{Number: "E1234567", NumberType: "114"}}, "different"},
 	} {
 		d := newCodeFixture(t)
-		l, q := d.card(), d.about(liveCode)
-		l.Holders, q.Holder = c.stored, c.stated
+		l := d.card()
+		q := d.about(liveCode)
+		l.Holders = c.stored
+		q.Holder = c.stated
 		d.show(l)
 		d.wantShown(what, q, c.want)
 	}
@@ -298,7 +315,8 @@ func TestACodeOfSomebodyElse(t *testing.T) {
 
 func TestClosedTypesStayClosed(t *testing.T) {
 	d := newCodeFixture(t)
-	sensitive, typed := d.local(closedType, d.police.Code), d.about(liveCode)
+	sensitive := d.local(closedType, d.police.Code)
+	typed := d.about(liveCode)
 	typed.Type = closedType
 	d.wantShown("asked for", typed, "right-needed")
 	if d.calls != 0 {
@@ -345,7 +363,8 @@ func TestReleasesOfACode(t *testing.T) {
 		want string
 	}{{query.Copy, "code-wrong"}, {query.Info, "answered active"}, {query.Info, "code-used"}} {
 		q := d.query(c.op)
-		q.Identifier, q.HolderCode = l.Identifier, l.HolderCode
+		q.Identifier = l.Identifier
+		q.HolderCode = l.HolderCode
 		d.want(q, c.want)
 	}
 	d.cfg.Settings().Rights = []config.Right{rightTo("info")}
@@ -385,9 +404,11 @@ func TestTenThousandGuessedCodes(t *testing.T) {
 
 func TestTheOwningStoresStatusCountsForACode(t *testing.T) {
 	d := newCodeFixture(t)
-	resolver, kept := d.cfg.Stores[0], d.card()
+	resolver := d.cfg.Stores[0]
+	kept := d.card()
 	kept.Status = revoked
-	d.kept, d.cfg.Stores = []adapter.Licence{kept}, []Store{{Adapter: d}, resolver}
+	d.kept = []adapter.Licence{kept}
+	d.cfg.Stores = []Store{{Adapter: d}, resolver}
 	d.restart()
 	d.wantShown("an adapter keeps it", d.about(liveCode), "answered revoked:示**")
 	for want, says := range map[string]query.Answer{
@@ -409,7 +430,8 @@ func TestTheOwningStoresStatusCountsForACode(t *testing.T) {
 // A file that carries a local number in place of an identifier is revoked under the bare number.
 func TestAStatusUnderTheBareNumberLeavesDoubt(t *testing.T) {
 	d := newCodeFixture(t)
-	d.revoked, d.kept = "L1", []adapter.Licence{d.local(cardType, d.police.Code)}
+	d.revoked = "L1"
+	d.kept = []adapter.Licence{d.local(cardType, d.police.Code)}
 	d.cfg.Stores[0].Settings.LocalNumbers = true
 	d.restart()
 	d.show(d.kept...)
@@ -420,7 +442,9 @@ func TestAStatusUnderTheBareNumberLeavesDoubt(t *testing.T) {
 func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
 	for state, failure := range map[adapter.State]error{adapter.Expired: nil, adapter.Used: nil, "refused": adapter.ErrRefused, "HTML": adapter.ErrBadAnswer} {
 		d := newCodeFixture(t)
-		d.cfg.Settings().MissesPerRequester, d.resolution, d.failure = 2, adapter.Resolution{State: state}, failure
+		d.cfg.Settings().MissesPerRequester = 2
+		d.resolution = adapter.Resolution{State: state}
+		d.failure = failure
 		d.restart()
 		for i := range 100 {
 			d.home.Ask(t.Context(), d.about(fmt.Sprint(liveCode, i)))

@@ -57,7 +57,8 @@ func TestTheHolderOpensAClosedType(t *testing.T) {
 	f.want(info, "answered active")
 	f.want(status, "code-used")
 
-	status.HolderCode, status.Authority = "", HolderPlatform
+	status.HolderCode = ""
+	status.Authority = HolderPlatform
 	f.want(status, "right-needed")
 	status.From = guangdong
 	f.want(status, "answered active")
@@ -77,7 +78,8 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 	f := newFixture(t)
 	operations := []query.Operation{query.Status, query.Compare, query.Search, query.Info, query.Copy, query.Identity}
 	const all = "status compare search info copy identity"
-	toAll, named := rightTo(strings.Fields(all)...), rightTo(strings.Fields(all)...)
+	toAll := rightTo(strings.Fields(all)...)
+	named := rightTo(strings.Fields(all)...)
 	named.Types = []string{cardType}
 	for name, r := range map[string]struct {
 		settings     config.Services
@@ -95,9 +97,11 @@ func TestOnlyTheHomeOpensASensitiveType(t *testing.T) {
 			f.mark(cardType, state[0], state[1])
 			var allowed []string
 			for _, op := range operations {
-				q, asked := f.query(op), false
+				q := f.query(op)
+				asked := false
 				if op == query.Search {
-					q.Identifier, q.Fields = "", nil
+					q.Identifier = ""
+					q.Fields = nil
 				}
 				f.store = func(q query.Query) query.Answer {
 					asked = true

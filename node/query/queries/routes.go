@@ -192,7 +192,8 @@ func (h *handler) send(c *route.Call, q query.Query) error {
 	var consent *query.ConsentState
 	if q.Operation == query.Consent && a.Outcome == query.Answered {
 		if consent = new(query.ConsentState); strictjson.Unmarshal(a.Body, consent) != nil {
-			a, consent = query.Answer{ID: a.ID, Outcome: query.NotProvided}, nil
+			a = query.Answer{ID: a.ID, Outcome: query.NotProvided}
+			consent = nil
 		}
 	}
 	zh, en := Explain(a)

@@ -9,7 +9,8 @@ import (
 
 func TestAnIgnoredMemberIsRefused(t *testing.T) {
 	f := newFixture(t)
-	holder, fields := query.Holder{Name: name}, map[string]string{fieldName: name}
+	holder := query.Holder{Name: name}
+	fields := map[string]string{fieldName: name}
 	for i, c := range []struct {
 		q  api.Query
 		ok bool

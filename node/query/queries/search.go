@@ -32,7 +32,8 @@ func (in *inquiry) search(ctx context.Context) (a query.Answer, err error) {
 			a.Found = append(a.Found, f)
 		}
 	}
-	a.Outcome, a.Found = query.Answered, append(a.Found, ended...)
+	a.Outcome = query.Answered
+	a.Found = append(a.Found, ended...)
 	return a, nil
 }
 
@@ -61,7 +62,8 @@ func (in *inquiry) named(ctx context.Context, found []query.Found) (kept []query
 				a.Match = held
 			}
 			if held == "" || names.Finds(in.q.Holder.Name, held) {
-				kept, concerns = append(kept, found[i]), append(concerns, c)
+				kept = append(kept, found[i])
+				concerns = append(concerns, c)
 				if held != query.Same {
 					match = query.CannotTell
 				}

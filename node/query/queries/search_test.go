@@ -16,7 +16,8 @@ func searchFor(t *testing.T, holders, numbers string) *fixture {
 	f.store = func(q query.Query) query.Answer {
 		a := f.honest(q)
 		if a.Fields != nil {
-			a.Fields[fieldName], a.Fields[fieldNumber] = holders, numbers
+			a.Fields[fieldName] = holders
+			a.Fields[fieldNumber] = numbers
 		}
 		return a
 	}

@@ -40,7 +40,9 @@ func NewSender(cfg Config, home, remote Answerer) *Sender {
 func (s *Sender) Ask(ctx context.Context, q query.Query) query.Answer {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	q.ID, q.Time, q.From = query.NewID(), s.cfg.Now(), s.cfg.Own
+	q.ID = query.NewID()
+	q.Time = s.cfg.Now()
+	q.From = s.cfg.Own
 	q.AuthorityName = ""
 	if q.Operation == query.Copy {
 		q.AuthorityName = s.nameOf(string(q.Authority))
@@ -119,7 +121,8 @@ func holdsStrayCode(v *registry.View, q query.Query) bool {
 // Destination is like HomeOf, but also places two kinds of unlisted issuer, because existing clients cannot name a province. A region
 // code in place of the issuer leads to that region's province. An office of the own province leads to the own store.
 func (s *Sender) Destination(id string) (trust.Province, error) {
-	v, id := s.cfg.Registry.View(), identifier.Canonical(id)
+	v := s.cfg.Registry.View()
+	id = identifier.Canonical(id)
 	home, err := HomeOf(v, id)
 	if !errors.Is(err, errNoHome) {
 		return home, err
@@ -177,7 +180,8 @@ func belongsElsewhere(v *registry.View, id string, province trust.Province) bool
 // Normalize fills in defaults, moves the compared credential and holder out of the fields, and removes the members that the operation
 // ignores. It fails if a field has two values. Repeating it changes nothing.
 func Normalize(q *query.Query) error {
-	q.Holder.Name, q.Holder.Number = names.Tidy(q.Holder.Name), names.Tidy(q.Holder.Number)
+	q.Holder.Name = names.Tidy(q.Holder.Name)
+	q.Holder.Number = names.Tidy(q.Holder.Number)
 	q.Identifier = identifier.Canonical(q.Identifier)
 	switch q.Operation {
 	case query.Copy:
@@ -212,9 +216,12 @@ func mergeFields(q *query.Query) (err error) {
 	for name, value := range q.Fields {
 		merge(dialect.LongName(strings.TrimSpace(name)), value)
 	}
-	q.Holder.Name, q.Holder.Number = merge(fieldName, q.Holder.Name), merge(fieldNumber, q.Holder.Number)
+	q.Holder.Name = merge(fieldName, q.Holder.Name)
+	q.Holder.Number = merge(fieldNumber, q.Holder.Number)
 	q.Holder.NumberType = merge(dialect.HolderType, q.Holder.NumberType)
-	q.Identifier, q.Type, q.Fields = merge(fieldIdentifier, q.Identifier), merge(fieldType, q.Type), fields
+	q.Identifier = merge(fieldIdentifier, q.Identifier)
+	q.Type = merge(fieldType, q.Type)
+	q.Fields = fields
 	delete(fields, fieldType) // the identifier contains the type, and not every store has it as a field
 	return err
 }
@@ -228,7 +235,8 @@ func checkQuery(q *query.Query) error {
 		return errIdentifier
 	}
 	numbered := names.NumberKey(q.Holder.Number) != ""
-	complete, person := q.Identifier != "", numbered && names.Key(q.Holder.Name) != ""
+	complete := q.Identifier != ""
+	person := numbered && names.Key(q.Holder.Name) != ""
 	switch q.Operation {
 	case query.Objection:
 		return nil

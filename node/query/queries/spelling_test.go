@@ -20,7 +20,10 @@ func TestQueriesGetOneSpellingOfTheIdentifier(t *testing.T) {
 	}
 }
 
-const rareName, oldNumber = "刘\u4dae", "990000900101001"
+const (
+	rareName  = "刘\u4dae"
+	oldNumber = "990000900101001"
+)
 
 func TestSpellingsOfAPerson(t *testing.T) {
 	for _, c := range []struct{ storedName, storedNumber, name, number, match, search string }{
@@ -41,7 +44,8 @@ func TestSpellingsOfAPerson(t *testing.T) {
 		f.withLibrary().licences[0].Holders = []query.Holder{{Name: c.storedName, Number: c.storedNumber}}
 		for op, want := range map[query.Operation]string{query.Identity: c.match, query.Compare: c.match, query.Search: c.search} {
 			q := f.query(op)
-			q.Identifier, q.Holder = "", query.Holder{Name: c.name, Number: c.number}
+			q.Identifier = ""
+			q.Holder = query.Holder{Name: c.name, Number: c.number}
 			if op == query.Compare && want == "same" {
 				want += " active"
 			}

@@ -87,8 +87,15 @@ func (in *inquiry) call(ctx context.Context, s *limitedStore, do func() error) e
 
 // askDialect sends a store a query in the requester's name. It returns any outcome but "answered" as an error.
 func (in *inquiry) askDialect(ctx context.Context, s *limitedStore, q query.Query) (a query.Answer, err error) {
-	q.ID, q.Time, q.From, q.Home = in.q.ID, in.q.Time, in.q.From, in.q.Home
-	q.Authority, q.Purpose, q.Clerk, q.Matter, q.Case = in.q.Authority, in.q.Purpose, in.q.Clerk, in.q.Matter, in.q.Case
+	q.ID = in.q.ID
+	q.Time = in.q.Time
+	q.From = in.q.From
+	q.Home = in.q.Home
+	q.Authority = in.q.Authority
+	q.Purpose = in.q.Purpose
+	q.Clerk = in.q.Clerk
+	q.Matter = in.q.Matter
+	q.Case = in.q.Case
 	err = in.call(ctx, s, func() error {
 		a = s.Dialect.Ask(ctx, q)
 		return nil
@@ -180,7 +187,8 @@ func (in *inquiry) identify(ctx context.Context) error {
 
 // askStore answers a query about one credential from its record, or else sends it to the credential's store.
 func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Query) (a query.Answer, err error) {
-	s, l := in.home.storeOf(c.Type, c.Issuer), c.record
+	s := in.home.storeOf(c.Type, c.Issuer)
+	l := c.record
 	q.Identifier = c.Text()
 	switch {
 	case c.lacking != nil:

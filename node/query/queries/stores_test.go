@@ -18,7 +18,10 @@ import (
 	"github.com/hutong-project/hutong/trust/status/statuslog"
 )
 
-const localNumber, titleType = "440300202000082VM3", "11990000000000001G002"
+const (
+	localNumber = "440300202000082VM3"
+	titleType   = "11990000000000001G002"
+)
 
 // A library is an adapter over a list. Its codes show the first licence.
 type library struct {
@@ -75,13 +78,15 @@ func (f *fixture) withLibrary() *library {
 
 func (f *fixture) about(op query.Operation, name string) query.Query {
 	q := f.query(op)
-	q.Identifier, q.Type = name, ""
+	q.Identifier = name
+	q.Type = ""
 	return q
 }
 
 func TestOneLicenceHasOneStatus(t *testing.T) {
 	f := newFixture(t)
-	s, local := f.withLibrary(), identifier.LocalName(cardType, f.police.Code, localNumber)
+	s := f.withLibrary()
+	local := identifier.LocalName(cardType, f.police.Code, localNumber)
 	bare := s.licences[0]
 	bare.LocalNumber = "" // a resolver that is not the licence's store
 	f.cfg.Stores = append(f.cfg.Stores, Store{Settings: config.Store{Patterns: []string{"app"}}, Adapter: &library{licences: []adapter.Licence{bare}}})
@@ -143,14 +148,17 @@ func TestAnAdapterMustNameTheLicenceFully(t *testing.T) {
 		"a malformed one, 证照标识": func(l *adapter.Licence) { l.Identifier = localNumber },
 	} {
 		s := f.withLibrary()
-		s.licences, s.careless = s.licences[:1], true
+		s.licences = s.licences[:1]
+		s.careless = true
 		spoil(&s.licences[0])
 		if got := summary(f.home.Ask(t.Context(), f.about(query.Status, f.id))); got != "bad-store-answer" {
 			t.Errorf("with %s, status = %s, want bad-store-answer", what, got)
 		}
 	}
 	s := f.withLibrary()
-	s.licences, s.careless = s.licences[:1], true // compares numbers, as SQL may
+	// compares numbers, as SQL may
+	s.licences = s.licences[:1]
+	s.careless = true
 	f.want(f.about(query.Status, identifier.LocalName(cardType, f.police.Code, "00"+localNumber)), "bad-store-answer")
 }
 
@@ -158,7 +166,8 @@ func TestHoldersOfAnAdaptersLicence(t *testing.T) {
 	f := newFixture(t)
 	s := f.withLibrary()
 	s.licences[0].Holders = []query.Holder{{Name: "示**", Number: number}}
-	card, title := f.id, identifier.LocalName(titleType, f.police.Code, localNumber)
+	card := f.id
+	title := identifier.LocalName(titleType, f.police.Code, localNumber)
 	for _, c := range []struct {
 		licence string
 		holder  query.Holder
@@ -190,7 +199,8 @@ func TestHoldersOfAnAdaptersLicence(t *testing.T) {
 func TestRefusedQueriesLockNobodyOut(t *testing.T) {
 	f := newFixture(t)
 	s := f.withLibrary()
-	f.cfg.Settings().OpenTypes, f.cfg.Settings().Rights = nil, []config.Right{{Province: "*", Authority: string(hall), Operations: []string{"compare"}}}
+	f.cfg.Settings().OpenTypes = nil
+	f.cfg.Settings().Rights = []config.Right{{Province: "*", Authority: string(hall), Operations: []string{"compare"}}}
 	f.restart()
 	s.before = func(adapter.FindRequest) { t.Error("the store was asked for an office without a right") }
 	for range 2 * defaultPerPerson {
@@ -237,7 +247,8 @@ func TestMatterAndCaseReachTheStoreAndTheRecord(t *testing.T) {
 	var got adapter.Use
 	f.withLibrary().before = func(r adapter.FindRequest) { got = r.Use }
 	q := f.query(query.Status)
-	q.Matter, q.Case = query.Matter{Code: "M1", Name: "示例"}, strings.Repeat("号", 100)
+	q.Matter = query.Matter{Code: "M1", Name: "示例"}
+	q.Case = strings.Repeat("号", 100)
 	f.want(q, "answered active")
 	if got.Matter != q.Matter || got.Case != q.Case || len(f.uses) != 2 || f.uses[1].Matter != "M1" || f.uses[1].Case != strings.Repeat("号", 42) {
 		t.Errorf("the store got %+v and the records are %+v, want the matter and the case, and a record under each name", got, f.uses)

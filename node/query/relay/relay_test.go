@@ -17,7 +17,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-const sh, zj, gd trust.Province = "310000", "330000", "440000"
+const (
+	sh trust.Province = "310000"
+	zj trust.Province = "330000"
+	gd trust.Province = "440000"
+)
 
 // A world is the Network and the Home of three relays. Queries to zj hang.
 type world struct {
@@ -29,7 +33,8 @@ type world struct {
 }
 
 func newWorld() *world {
-	w, keys := &world{relays: map[trust.Province]*Relay{}}, trusttest.NewWorld(trusttest.Config{})
+	w := &world{relays: map[trust.Province]*Relay{}}
+	keys := trusttest.NewWorld(trusttest.Config{})
 	for _, code := range []trust.Province{sh, zj, gd} {
 		keys.Admit(code)
 	}
@@ -105,7 +110,8 @@ func TestOutcomes(t *testing.T) {
 		"malformed answer":        {func() { w.outcome = "yes" }, query.NotProvided, ReasonUnusableAnswer, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w, q = newWorld(), newQuery(gd)
+			w = newWorld()
+			q = newQuery(gd)
 			c.change()
 			a := w.relays[sh].Ask(t.Context(), q)
 			if a.Outcome != c.outcome || a.Reason != c.reason || a.ID != q.ID || w.asked != c.asked {
@@ -117,14 +123,16 @@ func TestOutcomes(t *testing.T) {
 
 func TestHangingHomeDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, start := newWorld().relays[sh], time.Now()
+		c := newWorld().relays[sh]
+		start := time.Now()
 		var group sync.WaitGroup
 		defer group.Wait()
 		for range maxOpen + maxWaiting {
 			group.Go(func() { c.Ask(t.Context(), newQuery(zj)) })
 			synctest.Wait()
 		}
-		full, other := c.Ask(t.Context(), newQuery(zj)), c.Ask(t.Context(), newQuery(gd))
+		full := c.Ask(t.Context(), newQuery(zj))
+		other := c.Ask(t.Context(), newQuery(gd))
 		if full.Reason != ReasonBusy || other.Outcome != query.Answered || time.Since(start) != 0 {
 			t.Errorf("%+v and %+v after %s of fake time, want busy and answered at once", full, other, time.Since(start))
 		}

@@ -43,7 +43,8 @@ func (s *seenIDs) add(q *query.Query, now trust.Time, skew int) error {
 	if s.ids[q.From] == nil {
 		s.ids[q.From] = map[trust.Time]map[[16]byte]struct{}{}
 	}
-	minutes, total := s.ids[q.From], 0
+	minutes := s.ids[q.From]
+	total := 0
 	for minute, ids := range minutes {
 		if _, seen := ids[id]; seen {
 			return trust.Refuse(trust.KeyReused, "the query's id was used before")

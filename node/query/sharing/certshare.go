@@ -94,8 +94,11 @@ func linksByHolder(x *exchange) (any, error) {
 
 // byHolder asks q about each of a holder's licences, and lists an item for those in force.
 func byHolder(x *exchange, q query.Query, item func(id string, a query.Answer) (any, error)) (any, error) {
-	search, number := q, x.text("certNo")
-	search.Operation, search.HolderCode, search.Type = query.Search, "", x.required("certTypeCode")
+	search := q
+	number := x.text("certNo")
+	search.Operation = query.Search
+	search.HolderCode = ""
+	search.Type = x.required("certTypeCode")
 	search.Holder = query.Holder{Number: x.required("holderCode"), NumberType: x.required("holderTypeCode")}
 	all, err := x.ask(search)
 	if err != nil || len(all.Found) > maxByHolder {

@@ -87,8 +87,10 @@ func hasType(id string, types ...string) bool {
 // infoByQRCode returns one object, or a list if the code shows several licences. A text that is no province's code, or that comes with
 // a holder's code, is searched for an identifier.
 func infoByQRCode(x *exchange) (any, error) {
-	q, code := infoQuery(x), x.required("qrcode")
-	id, credentialType := dialect.IdentifierIn(code), x.text("certTypeCode")
+	q := infoQuery(x)
+	code := x.required("qrcode")
+	id := dialect.IdentifierIn(code)
+	credentialType := x.text("certTypeCode")
 	if id != "" && credentialType != "" && !hasType(id, credentialType) {
 		return nil, cmp.Or(x.check(), refuse(query.NotFound, ""))
 	}
@@ -135,7 +137,8 @@ func signInByQRCode(x *exchange) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	name, number := cards[0].Fields[dialect.HolderName], cards[0].Fields[dialect.HolderNumber]
+	name := cards[0].Fields[dialect.HolderName]
+	number := cards[0].Fields[dialect.HolderNumber]
 	other := func(l query.Shown) bool {
 		return names.CompareNumbers(number, l.Fields[dialect.HolderNumber]) != query.Same
 	}

@@ -19,7 +19,9 @@ const shownPrefix = "shown"
 // beginConsent takes a live code as the holder's consent, if its home does. For a text with an identifier it asks the home for a
 // confirmation on the phone. The trxId has all that any node needs to continue.
 func beginConsent(x *exchange) (any, error) {
-	q, code, types := x.query(query.Consent), x.required("qrcode"), x.in.Texts(x.take("certCodes"))
+	q := x.query(query.Consent)
+	code := x.required("qrcode")
+	types := x.in.Texts(x.take("certCodes"))
 	x.require("certCodes", len(types) > 0)
 	if q.Identifier = dialect.IdentifierIn(code); q.Identifier == "" {
 		return exchangeCode(x, q, code, types)
@@ -61,7 +63,8 @@ func openShown(x *exchange, id string) (trust.Province, query.ConsentState, erro
 		return "", s, refuse(query.Malformed, "trxId")
 	}
 	if x.cfg.Now() > s.Expires {
-		s.State, s.Grants = query.ConsentExpired, nil
+		s.State = query.ConsentExpired
+		s.Grants = nil
 	}
 	return trust.Province(s.ID), s, x.check()
 }
@@ -95,7 +98,8 @@ func consentStatus(x *exchange) (any, error) {
 
 // infoByConsent spends the holder's codes for one type. The purpose is the one that the holder confirmed.
 func infoByConsent(x *exchange) (any, error) {
-	q, credentialType := x.query(query.Info), x.required("certTypeCode")
+	q := x.query(query.Info)
+	credentialType := x.required("certTypeCode")
 	home, s, err := pollConsent(x)
 	if err != nil {
 		return nil, err
@@ -106,7 +110,10 @@ func infoByConsent(x *exchange) (any, error) {
 		if licence, _ := identifier.ParseName(g.Identifier); licence.Type != credentialType {
 			continue
 		}
-		q.Home, q.Purpose, q.Identifier, q.HolderCode = home, s.Purpose, g.Identifier, g.HolderCode
+		q.Home = home
+		q.Purpose = s.Purpose
+		q.Identifier = g.Identifier
+		q.HolderCode = g.HolderCode
 		switch a, err := x.askInForce(q); {
 		case err == nil:
 			list = append(list, dialect.ShortNames(a.Fields))

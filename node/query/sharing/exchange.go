@@ -128,7 +128,8 @@ func (x *exchange) authenticate(head dialect.Object) bool {
 func (x *exchange) useToken(token string) bool {
 	client, known := x.cfg.Authenticate(token)
 	if known {
-		x.token, x.client = token, client
+		x.token = token
+		x.client = client
 		x.resources.Auditor.Identified(client)
 	}
 	return known

@@ -60,7 +60,8 @@ func (f *fixture) Ask(_ context.Context, q query.Query) query.Answer {
 }
 
 func (f *fixture) send(method, target, body string, headers ...string) *httptest.ResponseRecorder {
-	w, r := httptest.NewRecorder(), httptest.NewRequest(method, placeholders.Replace(target), strings.NewReader(placeholders.Replace(body)))
+	w := httptest.NewRecorder()
+	r := httptest.NewRequest(method, placeholders.Replace(target), strings.NewReader(placeholders.Replace(body)))
 	r.Header.Set("Content-Type", "application/json")
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")

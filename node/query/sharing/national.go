@@ -67,7 +67,8 @@ func queryInfo(x *exchange) (any, error) {
 // copyQuery reads a request for a file, except for the identifier. expiry names a member.
 func copyQuery(x *exchange, expiry string) query.Query {
 	q := x.query(query.Copy)
-	q.Until, q.Format = x.in.Expiry(x.take(expiry)), cmp.Or(strings.ToLower(x.text("fileType")), "ofd")
+	q.Until = x.in.Expiry(x.take(expiry))
+	q.Format = cmp.Or(strings.ToLower(x.text("fileType")), "ofd")
 	if q.Format != "ofd" && q.Format != "pdf" {
 		x.in.Err = errors.New("fileType: want ofd or pdf; a picture has no seal")
 	}

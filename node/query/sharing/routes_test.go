@@ -55,7 +55,8 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 
 func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 	w := apitest.Open(t)
-	f, key := w.FrontWith(t, withSharing), trusttest.NewKey()
+	f := w.FrontWith(t, withSharing)
+	key := trusttest.NewKey()
 	name := certs.Template{CommonName: "某局”；[valid]", NotBefore: 1, NotAfter: 2}
 	code := trusttest.Must(qrcode.Encode(qrcode.Claims{Province: "530000", Anchor: "a", Type: "t", Authority: "x", Handle: [16]byte{1}, Issued: 1}, key,
 		[][]byte{trusttest.Must(certs.SelfSigned(rand.Reader, name, key))}))
@@ -77,7 +78,8 @@ func TestChangedPDF(t *testing.T) {
 	by := ofdtest.Value{Signer: ofdtest.Holder{Certificate: w.Own.Certificate, Key: w.Own.Key}}
 	sealed := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
 	file := string(sealed) + "\n"
-	in64, length := base64.StdEncoding.EncodeToString([]byte(file)), fmt.Sprintf(`"sealedBytes":%d`, len(sealed))
+	in64 := base64.StdEncoding.EncodeToString([]byte(file))
+	length := fmt.Sprintf(`"sealedBytes":%d`, len(sealed))
 	for _, c := range []struct{ path, kind, body, want string }{
 		{apitest.VerifyPath, formats.PDFType, file, length},
 		{apitest.VerifyPath, "application/json", fmt.Sprintf(`{"credential":%q}`, in64), length},
@@ -148,7 +150,8 @@ func TestHugePDFIsRefusedUnread(t *testing.T) {
 		{"/license/national/verifyfile", route.JSONType, "请求过大"},
 		{"/CertShare/verifyFile", route.JSONType, "请求过大"},
 	} {
-		body, out := strings.NewReader("%PDF-1.7\n"), httptest.NewRecorder()
+		body := strings.NewReader("%PDF-1.7\n")
+		out := httptest.NewRecorder()
 		in := httptest.NewRequest(http.MethodPost, c.path, body)
 		in.ContentLength = 100 << 20
 		in.Header.Set("Content-Type", c.kind)

@@ -123,7 +123,10 @@ type entry struct {
 }
 
 // The values of entry.reportsStatus.
-const statusEndpoint, otherEndpoint = true, false
+const (
+	statusEndpoint = true
+	otherEndpoint  = false
+)
 
 // StatusEndpoints returns the names of the operations that confirm that a licence is in force.
 func StatusEndpoints() (names []string) {
@@ -220,7 +223,9 @@ func (h *Handler) write(w http.ResponseWriter, d dialect.Dialect, operation stri
 		} `json:"head"`
 		Data any `json:"data"`
 	}
-	m.Head.Status, m.Head.Message, m.Data = strconv.Itoa(code.Number), code.Words, data
+	m.Head.Status = strconv.Itoa(code.Number)
+	m.Head.Message = code.Words
+	m.Data = data
 	if code.Number != 0 {
 		m.Data = dialect.Object{}
 	}
@@ -229,7 +234,8 @@ func (h *Handler) write(w http.ResponseWriter, d dialect.Dialect, operation stri
 	} else if code.Number != 0 && operation == kioskOperation { // kiosks know no other status
 		m.Head.Status = "1"
 	} else if code.Number != 0 && h.cfg.Settings.Errors == "message" {
-		m.Head.Status, m.Head.Message = "1", strconv.Itoa(code.Number)
+		m.Head.Status = "1"
+		m.Head.Message = strconv.Itoa(code.Number)
 	}
 	w.Header().Set("Content-Type", jsonType)
 	_ = json.NewEncoder(w).Encode(m) // fails only if the client has gone

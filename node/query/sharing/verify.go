@@ -21,9 +21,12 @@ func result(code dialect.Code) dialect.Object {
 
 // compare compares the fields in a member with the store's. The result is 0 only for equal data of a licence known to be in force.
 func compare(x *exchange, member, credentialType string) (any, error) {
-	q, fields := x.query(query.Compare), x.in.Fields(x.take(member))
+	q := x.query(query.Compare)
+	fields := x.in.Fields(x.take(member))
 	x.require(member, len(fields) > 0)
-	q.Fields, q.Identifier, q.Type = fields, fields[dialect.Identifier], cmp.Or(credentialType, fields[dialect.TypeCode])
+	q.Fields = fields
+	q.Identifier = fields[dialect.Identifier]
+	q.Type = cmp.Or(credentialType, fields[dialect.TypeCode])
 	q.Holder = dialect.HolderIn(fields)
 	if licence, _, err := identifier.ParseLicence(q.Identifier); err == nil && q.Type != "" && q.Type != licence.Type {
 		return result(dialect.Matches[query.Different][x.dialect]), x.check()
@@ -59,7 +62,8 @@ func verifyFile(x *exchange, member string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	code, summary := fileResult(v)[x.dialect], string(v.Result)
+	code := fileResult(v)[x.dialect]
+	summary := string(v.Result)
 	for _, r := range v.Reasons {
 		code.Words += "；" + r.ZH
 		summary += " " + string(r.Code)

@@ -42,7 +42,8 @@ func TestHungProvincesStarveNoOther(t *testing.T) {
 func TestTheProvinceWithFewestGoesFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(Limits{Shared: 2, Most: 2, Waiting: 8, Wait: time.Second})
-		held, served := fill(t.Context(), p, "greedy"), make(chan trust.Province, 4)
+		held := fill(t.Context(), p, "greedy")
+		served := make(chan trust.Province, 4)
 		for _, who := range []trust.Province{"greedy", "greedy", "greedy", "modest"} {
 			go func() {
 				if p.Enter(t.Context(), who) == nil {

@@ -45,7 +45,8 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 		header[repeatable] = nil
 	}
 	got, err := s.send(ctx, call, header, body, limit+1)
-	status, body := got.status, got.body
+	status := got.status
+	body = got.body
 	switch {
 	case errors.Is(err, context.Canceled):
 		return context.Canceled

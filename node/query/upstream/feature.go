@@ -57,7 +57,8 @@ func (s *Stores) open(h *feature.Host) error {
 		if cfg.Dialect == config.AdapterDialect {
 			store = queries.Store{Settings: cfg, Adapter: u}
 		}
-		s.upstreams, s.all = append(s.upstreams, u), append(s.all, store)
+		s.upstreams = append(s.upstreams, u)
+		s.all = append(s.all, store)
 	}
 	return nil
 }

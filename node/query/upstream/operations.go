@@ -99,7 +99,8 @@ func (s *Store) compare(ctx context.Context, q *query.Query) (a query.Answer) {
 	if s.dialect == dialect.National {
 		if a = s.verify(ctx, q, claimed); a.Status == query.Active {
 			stored := s.queryInfo(ctx, q.Identifier)
-			a.Fields, a.Status = stored.Fields, cmp.Or(stored.Status, a.Status)
+			a.Fields = stored.Fields
+			a.Status = cmp.Or(stored.Status, a.Status)
 			if stored.Outcome == query.TryLater {
 				a.Status = query.Unknown // the match stands: a failure would reveal it without counting the guess
 			}
@@ -135,7 +136,8 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} { // equal bytes prove nothing if they are masked or lost
 		value := claimed[field]
 		if a.Match == query.Same && value != "" && dialect.Compare(field, value, value) != query.Same {
-			a.Match, a.Status = query.CannotTell, ""
+			a.Match = query.CannotTell
+			a.Status = ""
 		}
 	}
 	return a
@@ -143,10 +145,12 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 
 // respell replaces the claimed name and number by the stored ones, and returns their match. Different means that there is no other spelling.
 func respell(claimed, stored map[string]string) query.Match {
-	match, changed := query.Same, false
+	match := query.Same
+	changed := false
 	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} {
 		if own := stored[field]; claimed[field] != "" && own != "" && own != claimed[field] && !names.Masked(own) {
-			match, changed = match.And(dialect.Compare(field, claimed[field], own)), true
+			match = match.And(dialect.Compare(field, claimed[field], own))
+			changed = true
 			claimed[field] = own
 		}
 	}
@@ -183,7 +187,8 @@ func match(claimed, stored map[string]string) query.Match {
 }
 
 func (s *Store) copy(ctx context.Context, q *query.Query) query.Answer {
-	operation, request := "downloadfile", map[string]string{dialect.Identifier: q.Identifier, "certificateCopyCause": copies.CauseOf(q)}
+	operation := "downloadfile"
+	request := map[string]string{dialect.Identifier: q.Identifier, "certificateCopyCause": copies.CauseOf(q)}
 	if s.dialect == dialect.CertShare {
 		operation = "downloadFile"
 	}
@@ -195,14 +200,16 @@ func (s *Store) copy(ctx context.Context, q *query.Query) query.Answer {
 	}
 	a := s.call(ctx, operation, request, func(r *dialect.Reader, data any) query.Answer {
 		object := r.Object(data)
-		file, id := r.File(object["content"]), cmp.Or(r.Text(object[dialect.Identifier]), r.Text(object["certIdentifier"]), q.Identifier)
+		file := r.File(object["content"])
+		id := cmp.Or(r.Text(object[dialect.Identifier]), r.Text(object["certIdentifier"]), q.Identifier)
 		if len(file) == 0 || id != q.Identifier {
 			return unusable
 		}
 		return query.Answer{Format: q.Format, File: file}
 	})
 	if a.Status != "" {
-		a.Outcome, a.Reason = query.NotAllowed, "not-in-force"
+		a.Outcome = query.NotAllowed
+		a.Reason = "not-in-force"
 	}
 	return a
 }

@@ -44,7 +44,8 @@ func TestStoreThatComparesBytes(t *testing.T) {
 			Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true },
 		}).ServeHTTP)
 		q := newQuery(query.Compare)
-		q.Holder.Name, q.Fields[dialect.HolderName] = c.stated, c.stated
+		q.Holder.Name = c.stated
+		q.Fields[dialect.HolderName] = c.stated
 		if got := summary(s.Ask(t.Context(), q)); got != c.want {
 			t.Errorf("comparison of %+q with %+q = %q, want %q", c.stated, c.stored, got, c.want)
 		}

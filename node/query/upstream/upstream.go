@@ -136,7 +136,8 @@ func (s *Store) call(ctx context.Context, operation string, request map[string]s
 		limit = dialect.MaxFileMessage
 	}
 	got, err := s.post(ctx, operation, request, limit+1)
-	status, body := got.status, got.body
+	status := got.status
+	body := got.body
 	var code dialect.Code
 	defer func() {
 		if (a.Outcome == query.TryLater || a.Outcome == query.NotProvided) && !errors.Is(err, context.Canceled) {

@@ -84,7 +84,9 @@ func TestRoundTrip(t *testing.T) {
 			s.key = key
 			want := map[query.Operation]string{query.Status: "answered " + status, query.Info: "answered " + status, query.Copy: "not-allowed not-in-force " + status}
 			if status == "active" {
-				want[query.Search], want[query.Compare], want[query.Copy] = "answered", "answered same active", "answered pdf 2027-01-15T08:00:00Z"
+				want[query.Search] = "answered"
+				want[query.Compare] = "answered same active"
+				want[query.Copy] = "answered pdf 2027-01-15T08:00:00Z"
 			}
 			for op := range want {
 				a := s.Ask(t.Context(), newQuery(op))
@@ -100,7 +102,11 @@ func TestRoundTrip(t *testing.T) {
 }
 
 func TestOddAndHostileStores(t *testing.T) {
-	const bad, later, denied = "not-provided bad-store-answer", "try-later store-unavailable", "not-provided store-refused"
+	const (
+		bad    = "not-provided bad-store-answer"
+		later  = "try-later store-unavailable"
+		denied = "not-provided store-refused"
+	)
 	good := func(data string) string { return `{"head":{"status":0},"data":` + data + `}` }
 	for _, c := range []struct {
 		dialect    string

@@ -89,7 +89,8 @@ func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) str
 		var value []byte
 		for i := range uses {
 			u := &uses[i]
-			key, share := rowKey(kind, u.Subject, u.Position()), Share{kind, row.DayOf(u.Time), sender(u)}
+			key := rowKey(kind, u.Subject, u.Position())
+			share := Share{kind, row.DayOf(u.Time), sender(u)}
 			value = row.AppendValue(value[:0], u)
 			added[share] = added[share].plus(Usage{Rows: 1, Bytes: int64(row.KeySize + len(value)), Oldest: u.Time})
 			err = cmp.Or(err, b.Set(key, value, nil))
@@ -139,7 +140,8 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 		if kind == row.Gaps { // a gap that began earlier or later on the day may still overlap the period
 			newest = wire.UsesUntil(r.Last.Last())
 		}
-		lower, upper := row.KeyAt(r.Subject, newest), row.KeyAt(r.Subject, wire.UsesUntil(r.First.First()-1))
+		lower := row.KeyAt(r.Subject, newest)
+		upper := row.KeyAt(r.Subject, wire.UsesUntil(r.First.First()-1))
 		it.SetBounds(append(partitionKey(r.Partition), lower[:]...), after(append(partitionKey(r.Partition), upper[:]...)))
 		search.Collect(r, func(yield func(wire.Use, error) bool) {
 			for ok := it.First(); ok && yield(parse(it.Key(), it.Value())); {
@@ -181,7 +183,8 @@ type Removal struct {
 // may bring rows back. Their remains stay on the disk until Purge.
 func (s *Store) Remove(ctx context.Context, r Removal) error {
 	s.mu.Lock()
-	s.recent, s.removed[r.Partition] = map[Share]Usage{}, true
+	s.recent = map[Share]Usage{}
+	s.removed[r.Partition] = true
 	s.mu.Unlock()
 	var err error
 	for from := partitionKey(r.Partition); from != nil && err == nil; {
@@ -215,7 +218,8 @@ func (s *Store) Remove(ctx context.Context, r Removal) error {
 func (s *Store) removeGroup(ctx context.Context, r *Removal, from []byte) (next []byte, _ error) {
 	var group []wire.Use
 	var damage error
-	kind, examined := r.Partition.Kind, 0
+	kind := r.Partition.Kind
+	examined := 0
 	err := s.scan(from, partitionKey(row.Partition{Kind: kind, First: r.Partition.Last() + 1}), func(key, value []byte) bool {
 		examined++
 		if examined > maxGroup {

@@ -45,7 +45,8 @@ func (s *rowCipher) tag(subject trust.Subject, day row.Day) [16]byte {
 // columns returns a record's tag, id, part and encrypted content.
 func (s *rowCipher) columns(u *wire.Use) []any {
 	key := row.KeyAt(u.Subject, u.Position())
-	tag, id := s.tag(u.Subject, row.DayOf(u.Time)), int64(binary.BigEndian.Uint64(s.sum(key[:])))
+	tag := s.tag(u.Subject, row.DayOf(u.Time))
+	id := int64(binary.BigEndian.Uint64(s.sum(key[:])))
 	plain := row.AppendValue(append(s.buffer[:0], key[row.SubjectSize:]...), u)
 	s.buffer = append(plain, make([]byte, padding-1-(len(plain)-1)%padding)...)
 	return []any{tag, id, s.part, s.cipher.Encrypt(s.buffer, tag[:])}

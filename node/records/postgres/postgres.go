@@ -121,7 +121,8 @@ func (s *Store) Prepare(ctx context.Context) error {
 		if err := tx.QueryRow(ctx, `SELECT to_regclass('hutong_records_schema') IS NOT NULL`).Scan(&exists); err != nil {
 			return err
 		}
-		key, lacking := make([]byte, 32), s.secrets
+		key := make([]byte, 32)
+		lacking := s.secrets
 		var err error
 		if exists {
 			key, lacking, err = s.key(ctx, tx)

@@ -42,7 +42,9 @@ func (s *Store) Write(ctx context.Context, w Writer, p row.Partition, uses []wir
 			} else if err := attach(ctx, tx, p); err != nil {
 				return err
 			}
-			cipher, order := newRowCipher(key, p), rand.Perm(len(uses)) // a row's rank would reveal the start of its subject
+			// a row's rank would reveal the start of its subject
+			cipher := newRowCipher(key, p)
+			order := rand.Perm(len(uses))
 			return insert(ctx, tx, tablePrefix+part(p), pgx.CopyFromSlice(len(uses), func(i int) ([]any, error) { return cipher.columns(&uses[order[i]]), nil }))
 		})
 	}

@@ -55,7 +55,8 @@ func Parse(key Key, value []byte) (wire.Use, error) {
 		if n <= 0 || size > uint64(len(rest)-n) {
 			return wire.Use{}, ErrDamaged
 		}
-		texts[i], rest = string(rest[n:][:size]), rest[n:][size:]
+		texts[i] = string(rest[n:][:size])
+		rest = rest[n:][size:]
 	}
 	var p wire.UsePosition
 	for i, b := range key[SubjectSize:] {

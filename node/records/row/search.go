@@ -44,7 +44,8 @@ func (s *Search) from(kind Kind) trust.Time {
 func (s *Search) Ranges() iter.Seq[Range] {
 	return func(yield func(Range) bool) {
 		for _, kind := range Kinds {
-			subjects, first := s.Query.Subjects, DayOf(s.from(kind))
+			subjects := s.Query.Subjects
+			first := DayOf(s.from(kind))
 			if kind == Gaps {
 				subjects = []trust.Subject{GapSubject}
 			}
@@ -66,7 +67,9 @@ func (s *Search) Ranges() iter.Seq[Range] {
 
 // Collect adds the matching rows of a range. rows yields them the newest first.
 func (s *Search) Collect(r Range, rows iter.Seq2[wire.Use, error]) {
-	q, examined, matches := &s.Query, 0, uint64(0)
+	q := &s.Query
+	examined := 0
+	matches := uint64(0)
 	for u, err := range rows {
 		u.Subject = r.Subject
 		examined++
@@ -79,7 +82,8 @@ func (s *Search) Collect(r Range, rows iter.Seq2[wire.Use, error]) {
 		} else if u.Time < s.from(r.Partition.Kind) || matches == q.Limit {
 			break
 		} else if u.Home == q.Home && (q.Authority == "" || u.Authority == q.Authority) && u.Position().Compare(q.Before) < 0 {
-			s.Uses, matches = append(s.Uses, u), matches+1
+			s.Uses = append(s.Uses, u)
+			matches = matches + 1
 		}
 	}
 	if matches > 0 {

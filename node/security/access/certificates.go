@@ -70,7 +70,8 @@ func (t *Tokens) usable(s *snapshot, p Principal) (Principal, error) {
 // Enrol adds a certificate for who to the file at path. A person keeps one name across a token and several certificates, and a key has
 // one name, so that nobody becomes their own second officer.
 func Enrol(path string, who Principal, c *certs.Certificate) error {
-	who.Digest, who.Certificate = c.Digest().String(), base64.StdEncoding.EncodeToString(c.Raw)
+	who.Digest = c.Digest().String()
+	who.Certificate = base64.StdEncoding.EncodeToString(c.Raw)
 	who.Enrolment = rand.Text()[:8]
 	file, err := readTokens(path)
 	if err := cmp.Or(err, who.parseCertificate()); err != nil {

@@ -10,7 +10,8 @@ import (
 func TestMirrorEntries(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	add := func(who Principal) (string, error) {
-		who.Role, who.Machine = RoleMirror, true
+		who.Role = RoleMirror
+		who.Machine = true
 		return Add(path, who)
 	}
 	token, err := add(Principal{Name: "suzhou", Region: "320500", Address: "https://suzhou.example"})

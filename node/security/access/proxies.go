@@ -37,9 +37,11 @@ func (p Proxies) Resolve(r *http.Request) *http.Request {
 	if schemes := listItems(r.Header, "X-Forwarded-Proto"); len(schemes) > 0 {
 		https = strings.EqualFold(schemes[len(schemes)-1], "https")
 	}
-	client, further := r.RemoteAddr, false
+	client := r.RemoteAddr
+	further := false
 	for i, hop := range slices.Backward(listItems(r.Header, "X-Forwarded-For")) {
-		client, further = netip.AddrPortFrom(parseAddress(hop), 0).String(), i > 0
+		client = netip.AddrPortFrom(parseAddress(hop), 0).String()
+		further = i > 0
 		if !p.Contains(hop) {
 			break
 		}

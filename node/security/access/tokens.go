@@ -94,7 +94,8 @@ func (p Principal) Entry() string { return strings.TrimSuffix(p.Digest+"/"+p.Enr
 
 // Equal reports whether two entries have the same fields. The operator == also compares the addresses of parsed certificates.
 func (p Principal) Equal(other Principal) bool {
-	p.enrolled, other.enrolled = nil, nil
+	p.enrolled = nil
+	other.enrolled = nil
 	return p == other
 }
 

@@ -92,7 +92,8 @@ func (f *Files) load() error {
 	if err != nil {
 		return fmt.Errorf("reading %s and %s: %w", f.cfg.Certificate, f.cfg.Key, err)
 	}
-	old, leaf := f.pair.Load(), pair.Leaf
+	old := f.pair.Load()
+	leaf := pair.Leaf
 	if old != nil && inForce(old.Leaf) && !inForce(leaf) {
 		return fmt.Errorf("reading %s: it is valid only from %s to %s", f.cfg.Certificate, leaf.NotBefore, leaf.NotAfter)
 	}

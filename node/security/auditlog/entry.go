@@ -79,7 +79,8 @@ func (e *Entry) NoteQuery(q *query.Query) {
 
 // NoteAnswer sets the outcome and adds the credentials that a revealed.
 func (e *Entry) NoteAnswer(a *query.Answer) {
-	e.Outcome, e.Refused = string(a.Outcome), a.Outcome != query.Answered && a.Outcome != query.NotFound
+	e.Outcome = string(a.Outcome)
+	e.Refused = a.Outcome != query.Answered && a.Outcome != query.NotFound
 	e.Note("query", a.ID)
 	for _, found := range a.Found {
 		e.Note("identifier", found.Identifier)

@@ -41,7 +41,9 @@ func (x *exporter) begin(h *header) {
 	if x == nil {
 		return
 	}
-	x.log, x.cipher, x.unpacker = h.Log, nil, unpacker{}
+	x.log = h.Log
+	x.cipher = nil
+	x.unpacker = unpacker{}
 	for _, reader := range x.readers {
 		for _, wrapped := range h.Keys {
 			if wrapped.Reader != reader.Public().ID() {

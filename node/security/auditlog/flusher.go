@@ -98,7 +98,8 @@ func (f *flusher) flush() {
 	}
 	if err == nil {
 		f.mu.Lock()
-		f.latest, f.state.Line = f.signature, f.w.number
+		f.latest = f.signature
+		f.state.Line = f.w.number
 		f.mu.Unlock()
 	}
 	close(g.done)
@@ -122,7 +123,8 @@ func (f *flusher) sign() {
 func (f *flusher) set(failing *bool, err error) (began bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	began, *failing = err != nil && !*failing, err != nil
+	began = err != nil && !*failing
+	*failing = err != nil
 	return began
 }
 

@@ -213,7 +213,9 @@ func (l *Log) omit(e *Entry) {
 
 func (l *Log) enqueue(e *Entry, size int) {
 	g := l.next
-	g.entries, g.bytes, g.named = append(g.entries, *e), g.bytes+size+queuedBytes, g.named || e.Who != ""
+	g.entries = append(g.entries, *e)
+	g.bytes = g.bytes + size + queuedBytes
+	g.named = g.named || e.Who != ""
 }
 
 func (l *Log) requestFlush() {

@@ -92,7 +92,8 @@ func (s *site) Sign(message []byte) ([]byte, error) {
 
 func (s *site) open() *Log {
 	cfg := s.cfg
-	cfg.Key, cfg.HighWaterMark = sm2sig.NewRemote(s.key.Public(), s), *s.mark.Load()
+	cfg.Key = sm2sig.NewRemote(s.key.Public(), s)
+	cfg.HighWaterMark = *s.mark.Load()
 	l := must(Open(cfg))
 	s.t.Cleanup(l.Close)
 	return l
@@ -154,7 +155,8 @@ func rechain(lines []string) []string {
 		l, _ := parseLine([]byte(lines[i]))
 		l.number = previous.number + 1
 		l.chain = l.link(previous.chain)
-		lines[i], previous = string(l.appendTo(nil)), l
+		lines[i] = string(l.appendTo(nil))
+		previous = l
 	}
 	return lines
 }

@@ -36,9 +36,12 @@ func (p *packer) pack(line uint64, entries []Entry) (block []byte, n int) {
 	}
 	block = binary.AppendUvarint(nil, p.line)
 	for previous := trust.Time(0); n < len(entries) && len(block) < blockBytes; n++ {
-		block, previous = p.appendEntry(block, &entries[n], previous), entries[n].Time
+		block = p.appendEntry(block, &entries[n], previous)
+		previous = entries[n].Time
 	}
-	p.line, p.blocks, p.bytes = line, p.blocks+1, p.bytes+len(block)
+	p.line = line
+	p.blocks = p.blocks + 1
+	p.bytes = p.bytes + len(block)
 	return block, n
 }
 

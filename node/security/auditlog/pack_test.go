@@ -63,7 +63,8 @@ func TestLengthHidesRepeatedValues(t *testing.T) {
 		block, _ := new(packer).pack(1, []Entry{{About: []string{"holder:1:1"}}, {About: []string{other}}})
 		return len(block)
 	}
-	same, different := length("holder:1:1"), length("holder:2:2")
+	same := length("holder:1:1")
+	different := length("holder:2:2")
 	if same != different {
 		t.Errorf("%d bytes for one holder and %d for two, want the same", same, different)
 	}

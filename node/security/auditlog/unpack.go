@@ -55,8 +55,13 @@ func (u *unpacker) entry(previous trust.Time) (e Entry) {
 	step := u.number(2 * uint64(maxTime))
 	e.Time = previous + trust.Time(step>>1^-(step&1)) // as binary.Varint
 	u.require(e.Time >= 0 && e.Time <= maxTime)
-	e.Action, e.Outcome, e.Who, e.Role, e.Office = u.text(), u.text(), u.text(), u.text(), u.text()
-	e.Request, e.Address = u.value(), u.pair()
+	e.Action = u.text()
+	e.Outcome = u.text()
+	e.Who = u.text()
+	e.Role = u.text()
+	e.Office = u.text()
+	e.Request = u.value()
+	e.Address = u.pair()
 	shape := u.number(2*maxAbout + 1)
 	e.Refused = shape%2 == 1
 	for range shape / 2 {
@@ -98,7 +103,8 @@ func (u *unpacker) number(limit uint64) uint64 {
 
 func (u *unpacker) take(n int) (b []byte) {
 	if u.require(n <= len(u.rest)) {
-		b, u.rest = u.rest[:n], u.rest[n:]
+		b = u.rest[:n]
+		u.rest = u.rest[n:]
 	}
 	return b
 }

@@ -205,9 +205,11 @@ func (s *scanner) take(text []byte) {
 		s.find(LineChanged, l.number)
 	}
 	if l.kind != kindSignature {
-		s.unsigned, s.stopped = cmp.Or(s.unsigned, l.number), l.kind == kindStop
+		s.unsigned = cmp.Or(s.unsigned, l.number)
+		s.stopped = l.kind == kindStop
 	}
-	s.Lines, s.chain = Span{cmp.Or(s.Lines.From, l.number), l.number}, l.chain
+	s.Lines = Span{cmp.Or(s.Lines.From, l.number), l.number}
+	s.chain = l.chain
 	s.consultWitnesses()
 }
 
@@ -249,7 +251,9 @@ func (s *scanner) takeHeader(l *line) {
 		s.endProcess()
 	}
 	if s.Segments == 0 { // its predecessors may have expired
-		s.Since, s.Lines.To, s.chain = h.Time, l.number-1, h.Previous
+		s.Since = h.Time
+		s.Lines.To = l.number - 1
+		s.chain = h.Previous
 	}
 	s.out.begin(&h)
 }
@@ -259,7 +263,8 @@ func (s *scanner) endProcess() {
 	if s.unsigned > 0 {
 		s.Unsigned = append(s.Unsigned, Span{s.unsigned, s.Lines.To})
 	}
-	s.unsigned, s.expiring = 0, 0
+	s.unsigned = 0
+	s.expiring = 0
 	s.out.release(false)
 }
 
@@ -273,7 +278,8 @@ func (s *scanner) takeSignature(l *line) {
 		case key < s.key:
 			s.find(RetiredKey, l.number)
 		default:
-			s.key, s.expired = key, max(s.expired, s.expiring)
+			s.key = key
+			s.expired = max(s.expired, s.expiring)
 			s.out.release(true)
 		}
 	}

@@ -80,7 +80,8 @@ func TestTamperingIsNamed(t *testing.T) {
 func TestEveryByteCounts(t *testing.T) {
 	s := newSite(t)
 	s.open().Close()
-	text, c := must(os.ReadFile(s.path(1))), s.check()
+	text := must(os.ReadFile(s.path(1)))
+	c := s.check()
 	f := must(os.OpenFile(s.path(1), os.O_WRONLY, 0))
 	defer f.Close()
 	for i, b := range text {
@@ -98,7 +99,8 @@ func TestCrashIsNotTampering(t *testing.T) {
 		for _, rest := range []string{"", "12 ab", "1\x00\x00\nab\n"} {
 			s := newSite(t)
 			s.run()
-			earlier, mark := must(os.ReadFile(s.cfg.Checkpoint)), *s.mark.Load()
+			earlier := must(os.ReadFile(s.cfg.Checkpoint))
+			mark := *s.mark.Load()
 			s.run()
 			s.edit(2, func(lines []string) []string {
 				for _, text := range lines[:written+1] { // the key server has marked the signature that is being written
@@ -110,8 +112,10 @@ func TestCrashIsNotTampering(t *testing.T) {
 			})
 			s.mark.Store(&Witness{Number: mark.Number, Digest: mark.Digest})
 			check(os.WriteFile(s.cfg.Checkpoint, earlier, 0o600))
-			before, state := must(Verify(s.check())), s.run()
-			after, crashed := must(Verify(s.check())), rest != "" || (written > 0 && written < 9)
+			before := must(Verify(s.check()))
+			state := s.run()
+			after := must(Verify(s.check()))
+			crashed := rest != "" || (written > 0 && written < 9)
 			if before.Err() != nil || state.Tampered || after.Err() != nil || len(after.Unsigned) != written%2 || crashed != (after.Crashes != nil) {
 				t.Errorf("%d lines and %q: %+v, after the restart %+v", written, rest, before, after)
 			}

@@ -112,8 +112,10 @@ func TestCheckpointOfAnotherNode(t *testing.T) {
 			other := must(ParseCheckpoint(must(signatureFormat.Sign(encode(statement{"310000/b", number, w.chain}), s.key))))
 			other.fetched = w.header.Time
 			c := s.check()
-			c.Log, c.Witnesses = name, append(c.Witnesses, other)
-			r, want := must(Verify(c)), []Finding{{OtherCheckpoint, 2, number}}
+			c.Log = name
+			c.Witnesses = append(c.Witnesses, other)
+			r := must(Verify(c))
+			want := []Finding{{OtherCheckpoint, 2, number}}
 			if !slices.Equal(r.Findings, want) || r.Expired > 0 {
 				t.Errorf("Verify(log %q) = %+v, want %v", name, r, want)
 			}
@@ -128,11 +130,13 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 		s.run()
 		file := s.cfg.Checkpoint + ".kept"
 		check(os.WriteFile(file, must(Date(must(os.ReadFile(s.cfg.Checkpoint)), s.cfg.Now())), 0o600))
-		dated, undated := must(ReadCheckpoint(file)), must(ReadCheckpoint(s.cfg.Checkpoint))
+		dated := must(ReadCheckpoint(file))
+		undated := must(ReadCheckpoint(s.cfg.Checkpoint))
 
 		check(errors.Join(os.RemoveAll(s.cfg.Dir), os.Mkdir(s.cfg.Dir, 0o700)))
 		cfg := s.cfg
-		cfg.Key, cfg.Now = sm2sig.NewRemote(s.key.Public(), s), func() trust.Time { return s.cfg.Now().Add(-2 * MinKeep) }
+		cfg.Key = sm2sig.NewRemote(s.key.Public(), s)
+		cfg.Now = func() trust.Time { return s.cfg.Now().Add(-2 * MinKeep) }
 		w := writer{cfg: &cfg, number: dated.Number + 1}
 		check(w.begin(header{Segment: first, Start: true}))
 		w.add(kindExpire, encode(expiry{first}))

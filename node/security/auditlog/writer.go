@@ -74,7 +74,9 @@ func (w *writer) resume() (*Report, error) {
 			h.Segment--
 		}
 	}
-	w.number, w.chain = max(s.Lines.To, w.cfg.HighWaterMark.last(), kept.last()), s.chain // a key server refuses lower numbers
+	// a key server refuses lower numbers
+	w.number = max(s.Lines.To, w.cfg.HighWaterMark.last(), kept.last())
+	w.chain = s.chain
 	return &s.Report, w.begin(h)
 }
 
@@ -123,9 +125,14 @@ func (w *writer) begin(h header) error {
 		}
 		h.Keys = append(h.Keys, wrappedKey{reader.ID(), wrapped})
 	}
-	h.Log, h.Time, h.Previous = w.cfg.Name, w.cfg.Now(), w.chain
+	h.Log = w.cfg.Name
+	h.Time = w.cfg.Now()
+	h.Previous = w.chain
 	w.closeFile()
-	w.header, w.cipher, w.packer, w.durable = h, sm4.New(key), packer{}, 0
+	w.header = h
+	w.cipher = sm4.New(key)
+	w.packer = packer{}
+	w.durable = 0
 	w.add(kindSegment, encode(h))
 	return nil
 }
@@ -163,7 +170,10 @@ func (w *writer) displaced() bool {
 func (w *writer) add(kind string, body []byte) {
 	l := line{number: w.number + 1, kind: kind, body: body}
 	l.chain = l.link(w.chain)
-	w.number, w.chain, w.signed, w.pending = l.number, l.chain, kind == kindSignature, l.appendTo(w.pending)
+	w.number = l.number
+	w.chain = l.chain
+	w.signed = kind == kindSignature
+	w.pending = l.appendTo(w.pending)
 }
 
 // addEntries adds a line for each block that the entries fill.
@@ -204,7 +214,8 @@ func (w *writer) write() (err error) {
 			return err
 		}
 	}
-	w.durable, w.pending = w.durable+int64(len(w.pending)), w.pending[:0]
+	w.durable = w.durable + int64(len(w.pending))
+	w.pending = w.pending[:0]
 	return nil
 }
 

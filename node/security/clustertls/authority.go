@@ -60,7 +60,9 @@ func newAuthority(name string, now time.Time) (*Authority, error) {
 		return nil, fmt.Errorf("creating a CA: %w", err)
 	}
 	t := template(name, now, now.AddDate(authorityYears, 0, 0))
-	t.IsCA, t.BasicConstraintsValid, t.MaxPathLenZero = true, true, true
+	t.IsCA = true
+	t.BasicConstraintsValid = true
+	t.MaxPathLenZero = true
 	t.KeyUsage = x509.KeyUsageCertSign
 	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
 	if err != nil {
@@ -87,7 +89,8 @@ func (a *Authority) Issue(p trust.Province, id string, public *ecdsa.PublicKey, 
 // does not authenticate a client, so no cluster accepts it.
 func (a *Authority) IssueServer(name string, hosts []string, public *ecdsa.PublicKey, now, until time.Time) ([]byte, error) {
 	t := template(name, now, until)
-	t.KeyUsage, t.ExtKeyUsage = x509.KeyUsageDigitalSignature, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	t.KeyUsage = x509.KeyUsageDigitalSignature
+	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	for _, host := range hosts {
 		if ip := net.ParseIP(host); ip != nil {
 			t.IPAddresses = append(t.IPAddresses, ip)
@@ -128,7 +131,8 @@ func Parse(data []byte) ([]*x509.Certificate, error) {
 		if err != nil {
 			return nil, err
 		}
-		all, data = append(all, c), rest
+		all = append(all, c)
+		data = rest
 	}
 	if len(all) == 0 {
 		return nil, errNoCertificates

@@ -75,7 +75,8 @@ func (f *Files) CheckValidity() error {
 }
 
 func (f *Files) checkValidity() error {
-	leaf, now := f.certificate.Leaf, time.Now()
+	leaf := f.certificate.Leaf
+	now := time.Now()
 	if nearestValidTime(leaf, now).Equal(now) {
 		return nil
 	}
@@ -185,7 +186,9 @@ func (f *Files) read() error {
 	for _, c := range chain {
 		served.Certificate = append(served.Certificate, c.Raw)
 	}
-	f.certificate, f.authorities, f.roots = served, authorities, roots
+	f.certificate = served
+	f.authorities = authorities
+	f.roots = roots
 	return nil
 }
 

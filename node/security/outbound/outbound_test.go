@@ -38,7 +38,8 @@ func TestLimits(t *testing.T) {
 		response, err := NewClient(Config{Dial: dial, TLCP: test.tlcp}).Do(request)
 		got := 0
 		if err == nil {
-			got, err = response.StatusCode, response.Body.Close()
+			got = response.StatusCode
+			err = response.Body.Close()
 		}
 		if got != test.want {
 			t.Errorf("%s: status %d, %v, want %d", name, got, err, test.want)

@@ -58,7 +58,8 @@ type File struct {
 // Sign returns text with a new signature line in place of any old one. It sets s.Key and s.Digest.
 func Sign(text []byte, s Statement, key *sm2sig.PrivateKey) ([]byte, error) {
 	body := Body(text)
-	s.Key, s.Digest = key.Public(), sm3.Sum(body)
+	s.Key = key.Public()
+	s.Digest = sm3.Sum(body)
 	payload, err := strictjson.Marshal(s)
 	if err != nil {
 		return nil, err

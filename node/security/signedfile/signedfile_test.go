@@ -13,7 +13,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var key, otherKey = trusttest.Must(sm2sig.Generate(nil)), trusttest.Must(sm2sig.Generate(nil))
+var (
+	key      = trusttest.Must(sm2sig.Generate(nil))
+	otherKey = trusttest.Must(sm2sig.Generate(nil))
+)
 
 func signed(subject string, serial uint64, key *sm2sig.PrivateKey) []byte {
 	return trusttest.Must(Sign([]byte("a: 1\n"), Statement{Subject: subject, Serial: serial}, key))
@@ -39,10 +42,13 @@ func TestOpen(t *testing.T) {
 		change func(*Config)
 		want   trust.RefusalCode
 	}{
-		"same":            {func(*Config) {}, ""},
-		"newer":           {func(c *Config) { c.Text = signed("a", 6, key) }, ""},
-		"new key and pin": {func(c *Config) { c.Text, c.Pin = signed("a", 1, otherKey), otherKey.Public().String() }, ""},
-		"older":           {func(c *Config) { c.Text = signed("a", 4, key) }, trust.Rollback},
+		"same":  {func(*Config) {}, ""},
+		"newer": {func(c *Config) { c.Text = signed("a", 6, key) }, ""},
+		"new key and pin": {func(c *Config) {
+			c.Text = signed("a", 1, otherKey)
+			c.Pin = otherKey.Public().String()
+		}, ""},
+		"older": {func(c *Config) { c.Text = signed("a", 4, key) }, trust.Rollback},
 		"older than the pin": {func(c *Config) {
 			c.Text = signed("a", 2, key)
 			forget(c)
@@ -51,15 +57,24 @@ func TestOpen(t *testing.T) {
 			c.Text = Body(c.Text)
 			forget(c)
 		}, Unsigned},
-		"stripped, no pin": {func(c *Config) { c.Text, c.Pin = Body(c.Text), "" }, Unsigned},
+		"stripped, no pin": {func(c *Config) {
+			c.Text = Body(c.Text)
+			c.Pin = ""
+		}, Unsigned},
 		"other key, no serials": {func(c *Config) {
 			c.Text = signed("a", 6, otherKey)
 			forget(c)
 		}, trust.UnknownKey},
-		"other key, no pin": {func(c *Config) { c.Text, c.Pin = signed("a", 6, otherKey), "" }, trust.UnknownKey},
-		"other purpose":     {func(c *Config) { c.Text = signed("b", 6, key) }, trust.NotPinned},
-		"other node":        {func(c *Config) { c.Text, c.Subject = signed("b", 6, key), "b" }, trust.NotPinned},
-		"no pin":            {func(c *Config) { c.Pin = "" }, trust.NotPinned},
+		"other key, no pin": {func(c *Config) {
+			c.Text = signed("a", 6, otherKey)
+			c.Pin = ""
+		}, trust.UnknownKey},
+		"other purpose": {func(c *Config) { c.Text = signed("b", 6, key) }, trust.NotPinned},
+		"other node": {func(c *Config) {
+			c.Text = signed("b", 6, key)
+			c.Subject = "b"
+		}, trust.NotPinned},
+		"no pin": {func(c *Config) { c.Pin = "" }, trust.NotPinned},
 	} {
 		cfg := Config{Path: "node.yaml", Subject: "a", Text: signed("a", 5, key), Pin: Pin{key.Public().ID(), 3, "a"}.String(), Serials: filepath.Join(t.TempDir(), "s")}
 		if err := trusttest.Must(Open(cfg)).Remember(); err != nil {

@@ -173,7 +173,8 @@ func (v *Verifier) advance(path string, next serial) error {
 	files := slices.Clone(v.seen.Files)
 	i := slices.IndexFunc(files, func(s serial) bool { return s.Subject == next.Subject })
 	if i < 0 {
-		i, files = len(files), append(files, next)
+		i = len(files)
+		files = append(files, next)
 	}
 	if least := max(files[i].Serial, v.pin.Serial); next.Serial < least {
 		return trust.Refuse(trust.Rollback, "%s is an older version: it has serial %d, want at least %d", path, next.Serial, least)

@@ -15,7 +15,8 @@ import (
 
 // tlsConfig is the cheapest mutual TLS 1.3 with P-256 certificates: no ML-KEM and no tickets.
 func tlsConfig() *tls.Config {
-	caKey, key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	caKey := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	ca := &x509.Certificate{Subject: pkix.Name{CommonName: "root"}, NotAfter: time.Unix(4e9, 0), IsCA: true, BasicConstraintsValid: true}
 	pool := x509.NewCertPool()
 	pool.AddCert(must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)))))

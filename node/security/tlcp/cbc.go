@@ -38,11 +38,13 @@ type cbcMode interface {
 }
 
 func newCBC(key, macKey []byte) *cbc {
-	block, iv := newSM4(key), make([]byte, blockSize)
+	block := newSM4(key)
+	iv := make([]byte, blockSize)
 	c := &cbc{encrypter: cipher.NewCBCEncrypter(block, iv).(cbcMode), decrypter: cipher.NewCBCDecrypter(block, iv).(cbcMode), hash: sm3.New()}
 	copy(c.innerKey[:], macKey)
 	for i, b := range c.innerKey {
-		c.innerKey[i], c.outerKey[i] = b^0x36, b^0x5c
+		c.innerKey[i] = b ^ 0x36
+		c.outerKey[i] = b ^ 0x5c
 	}
 	return c
 }
@@ -107,7 +109,8 @@ func (c *cbc) finishHash(written int, tail []byte, n int) []byte {
 	end := written + n
 	final := (end + 8) >> 6 // the block that has room for 0x80 and the length
 	for at := written; at>>6 <= (written+len(tail)+8)>>6; {
-		isFinal, from := equal(at>>6, final), at%hashBlockSize
+		isFinal := equal(at>>6, final)
+		from := at % hashBlockSize
 		for i := from; i < hashBlockSize; i, at = i+1, at+1 {
 			b := equal(at, end) << 7
 			if at-written < len(tail) {

@@ -102,7 +102,8 @@ func (c *Conn) Read(b []byte) (int, error) {
 	if len(c.in.data) == 0 {
 		var err error
 		if c.in.data, err = c.in.record(recordData); err == nil && c.revoked() { // after the wait, which may have been long
-			c.in.data, err = nil, ErrRevoked
+			c.in.data = nil
+			err = ErrRevoked
 		}
 		if err != nil {
 			if e, ok := errors.AsType[net.Error](err); !ok || !e.Timeout() {

@@ -30,14 +30,17 @@ func TestOneClientCertificate(t *testing.T) {
 	} {
 		a, b := sockets(t)
 		cc, sc := configs()
-		cc.Identity, cc.OneClientCertificate, sc.OneClientCertificate = always(tt.id), true, tt.allowed
+		cc.Identity = always(tt.id)
+		cc.OneClientCertificate = true
+		sc.OneClientCertificate = tt.allowed
 		if _, err := shake(Client(a, cc), Server(b, sc)); !errors.Is(err, tt.want) {
 			t.Errorf("%s: Handshake() = %v, want %v", name, err, tt.want)
 		}
 	}
 	a, b := sockets(t)
 	cc, sc := configs()
-	cc.OneClientCertificate, sc.OneClientCertificate = true, true
+	cc.OneClientCertificate = true
+	sc.OneClientCertificate = true
 	mustShake(t, gmtls.Client(a, gmtlsConfig("client")), Server(b, sc))
 	_, err := (&handshake{Conn: Client(a, cc)}).verifyPeer([][]byte{serverID.Sign.Raw})
 	if !errors.Is(err, errOneCertificate) {

@@ -62,16 +62,18 @@ func (ca keyPair) issue(name string, usage smx509.KeyUsage, edits ...edit) keyPa
 }
 
 func (ca keyPair) identity(name string, edits ...edit) *Identity {
-	s, e := ca.issue(name, smx509.KeyUsageDigitalSignature, edits...), ca.issue(name, smx509.KeyUsageKeyEncipherment, edits...)
+	s := ca.issue(name, smx509.KeyUsageDigitalSignature, edits...)
+	e := ca.issue(name, smx509.KeyUsageKeyEncipherment, edits...)
 	return &Identity{Sign: s.cert, SignKey: s.key, Encrypt: e.cert, EncryptKey: e.key}
 }
 
 func always[T any](v T) func() T { return func() T { return v } }
 
 var (
-	root               = keyPair{}.issue("root", smx509.KeyUsageCertSign)
-	clientID, serverID = root.identity("client"), root.identity("server")
-	bothSuites         = []Suite{GCM, CBC}
+	root       = keyPair{}.issue("root", smx509.KeyUsageCertSign)
+	clientID   = root.identity("client")
+	serverID   = root.identity("server")
+	bothSuites = []Suite{GCM, CBC}
 )
 
 // configs returns the two sides of a mutual handshake.
@@ -98,7 +100,8 @@ func (w *tap) Write(b []byte) (int, error) {
 func sockets(t testing.TB) (a, b *tap) {
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
-	a, b = &tap{Conn: must(net.Dial("tcp", l.Addr().String()))}, &tap{Conn: must(l.Accept())}
+	a = &tap{Conn: must(net.Dial("tcp", l.Addr().String()))}
+	b = &tap{Conn: must(l.Accept())}
 	t.Cleanup(func() {
 		a.Close()
 		b.Close()
@@ -128,7 +131,8 @@ func mustShake(t testing.TB, client, server handshaker) {
 func connect(t testing.TB, suite Suite) (client, server *Conn) {
 	a, b := sockets(t)
 	cc, sc := configs(suite)
-	client, server = Client(a, cc), Server(b, sc)
+	client = Client(a, cc)
+	server = Server(b, sc)
 	mustShake(t, client, server)
 	return client, server
 }
@@ -157,7 +161,8 @@ func echo(t *testing.T, client, server net.Conn) {
 		t.Errorf("echo = %d bytes, %v; want the %d that were sent", len(got), err, len(want))
 	}
 	client.Close()
-	a, b := <-done, <-done
+	a := <-done
+	b := <-done
 	if a != nil || b != nil {
 		t.Errorf("echo: %v, %v", a, b)
 	}

@@ -116,7 +116,8 @@ func (h *handshake) read(want byte) ([]byte, error) {
 		return nil, err
 	}
 	message := h.unread[:4+n]
-	h.transcript, h.unread = append(h.transcript, message...), h.unread[4+n:]
+	h.transcript = append(h.transcript, message...)
+	h.unread = h.unread[4+n:]
 	return message[4:], nil
 }
 

@@ -24,8 +24,10 @@ func TestClientCertificates(t *testing.T) {
 			for _, id := range []*Identity{nil, clientID} {
 				a, b := sockets(t)
 				cc, sc := configs(suite)
-				cc.Identity, sc.ClientAuth = always(id), policy
-				client, server := Client(a, cc), Server(b, sc)
+				cc.Identity = always(id)
+				sc.ClientAuth = policy
+				client := Client(a, cc)
+				server := Server(b, sc)
 				if id == nil && policy == RequireClientCert {
 					if c, s := shake(client, server); c == nil || !errors.Is(s, errAnonymous) {
 						t.Errorf("anonymous client: client %v, server %v", c, s)
@@ -46,7 +48,8 @@ func TestClientCertificates(t *testing.T) {
 // Each case runs as a server and as a client whose certificates are optional.
 func TestPeerCertificates(t *testing.T) {
 	good := root.identity("server")
-	impostor, sub := keyPair{}.issue("root", smx509.KeyUsageCertSign).identity("server"), root.issue("sub", smx509.KeyUsageCertSign)
+	impostor := keyPair{}.issue("root", smx509.KeyUsageCertSign).identity("server")
+	sub := root.issue("sub", smx509.KeyUsageCertSign)
 	with := func(change func(*Identity)) *Identity {
 		id := *good
 		change(&id)
@@ -71,14 +74,17 @@ func TestPeerCertificates(t *testing.T) {
 		"one twice":          {with(func(id *Identity) { id.Encrypt = id.Sign }), "not for encryption"},
 		"two subjects":       {with(func(id *Identity) { id.Encrypt = clientID.Encrypt }), "different owners"},
 		"forged encryption":  {with(func(id *Identity) { id.Encrypt = impostor.Encrypt }), "no path"},
-		"forged signing":     {with(func(id *Identity) { id.Sign, id.SignKey = impostor.Sign, impostor.SignKey }), "no path"},
-		"without the key":    {with(func(id *Identity) { id.SignKey = impostor.SignKey }), "signature of the TLCP handshake"},
-		"too many":           {with(func(id *Identity) { id.Chain = slices.Repeat([]*certs.Certificate{sub.cert}, 6) }), "too large"},
-		"its own root":       {below(keyPair{}.issue("other", smx509.KeyUsageCertSign)), "no path"},
-		"issued by a leaf":   {below(keyPair{clientID.Sign, clientID.SignKey}), "no path"},
-		"expired":            {root.identity("server", func(c *smx509.Certificate) { c.NotAfter = time.Unix(1e9, 0) }), "not in force"},
-		"for mail":           {root.identity("server", forMail), "extended key usage"},
-		"CA for mail":        {below(root.issue("sub", smx509.KeyUsageCertSign, forMail)), "extended key usage"},
+		"forged signing": {with(func(id *Identity) {
+			id.Sign = impostor.Sign
+			id.SignKey = impostor.SignKey
+		}), "no path"},
+		"without the key":  {with(func(id *Identity) { id.SignKey = impostor.SignKey }), "signature of the TLCP handshake"},
+		"too many":         {with(func(id *Identity) { id.Chain = slices.Repeat([]*certs.Certificate{sub.cert}, 6) }), "too large"},
+		"its own root":     {below(keyPair{}.issue("other", smx509.KeyUsageCertSign)), "no path"},
+		"issued by a leaf": {below(keyPair{clientID.Sign, clientID.SignKey}), "no path"},
+		"expired":          {root.identity("server", func(c *smx509.Certificate) { c.NotAfter = time.Unix(1e9, 0) }), "not in force"},
+		"for mail":         {root.identity("server", forMail), "extended key usage"},
+		"CA for mail":      {below(root.issue("sub", smx509.KeyUsageCertSign, forMail)), "extended key usage"},
 		"one key": {with(func(id *Identity) {
 			id.Encrypt = root.certify("server", smx509.KeyUsageKeyEncipherment, id.SignKey.CryptoSigner().Public())
 		}), "same key"},
@@ -90,7 +96,8 @@ func TestPeerCertificates(t *testing.T) {
 		}
 		a, b := sockets(t)
 		cc, sc := configs()
-		cc.Identity, sc.ClientAuth = always(tt.id), OptionalClientCert
+		cc.Identity = always(tt.id)
+		sc.ClientAuth = OptionalClientCert
 		server := Server(b, sc)
 		_, err := shake(Client(a, cc), server)
 		check(server, err)
@@ -109,13 +116,22 @@ func TestPeerCertificates(t *testing.T) {
 func TestConfigDecides(t *testing.T) {
 	accept := func(*Peer) error { return nil }
 	for want, change := range map[string]func(c, s *Config){
-		"":                  func(c, _ *Config) { c.Authorities, c.VerifyPeer = nil, accept },
-		"no CA":             func(c, _ *Config) { c.Authorities = nil },
-		"no CA is":          func(c, _ *Config) { c.Authorities, c.VerifyPeer = always[*Authorities](nil), accept },
-		"not other":         func(c, _ *Config) { c.ServerName = "other" },
-		"unwanted":          func(c, _ *Config) { c.VerifyPeer = func(*Peer) error { return errors.New("unwanted") } },
-		"handshake_failure": func(c, s *Config) { c.Suites, s.Suites = []Suite{CBC}, []Suite{GCM} },
-		"internal_error":    func(_, s *Config) { s.Identity = nil },
+		"": func(c, _ *Config) {
+			c.Authorities = nil
+			c.VerifyPeer = accept
+		},
+		"no CA": func(c, _ *Config) { c.Authorities = nil },
+		"no CA is": func(c, _ *Config) {
+			c.Authorities = always[*Authorities](nil)
+			c.VerifyPeer = accept
+		},
+		"not other": func(c, _ *Config) { c.ServerName = "other" },
+		"unwanted":  func(c, _ *Config) { c.VerifyPeer = func(*Peer) error { return errors.New("unwanted") } },
+		"handshake_failure": func(c, s *Config) {
+			c.Suites = []Suite{CBC}
+			s.Suites = []Suite{GCM}
+		},
+		"internal_error": func(_, s *Config) { s.Identity = nil },
 	} {
 		a, b := sockets(t)
 		cc, sc := configs()
@@ -155,7 +171,8 @@ func play(toClient bool, input []byte) error {
 
 func TestBadMessages(t *testing.T) {
 	random := make([]byte, randomSize)
-	hello, answer := message(typeClientHello, marshalClientHello(random, bothSuites)), message(typeServerHello, marshalServerHello(random, GCM))
+	hello := message(typeClientHello, marshalClientHello(random, bothSuites))
+	answer := message(typeServerHello, marshalServerHello(random, GCM))
 	one := message(typeCertificate, vector24(vector24(serverID.Sign.Raw)))
 	two := message(typeCertificate, marshalCertificates(serverID))
 	exchange := message(typeClientKeyExchange, vector16(marshalCiphertext(must(serverID.EncryptKey.Public().Encrypt(newPremaster(), sm2sig.C1C3C2)))))
@@ -219,7 +236,8 @@ func TestMessagesInRecordsOfOneByte(t *testing.T) {
 		return append(out, flight...)
 	}
 	a, b := sockets(t)
-	a.change, b.change = cut, cut
+	a.change = cut
+	b.change = cut
 	cc, sc := configs()
 	mustShake(t, Client(a, cc), Server(b, sc))
 }
@@ -272,7 +290,10 @@ func TestBadPremastersLookAlike(t *testing.T) {
 
 func TestCiphertextWithShortCoordinates(t *testing.T) {
 	want := bytes.Repeat([]byte{0x84}, sm2sig.CiphertextOverhead+secretSize)
-	want[0], want[1], want[2], want[33] = 4, 0, 0, 0
+	want[0] = 4
+	want[1] = 0
+	want[2] = 0
+	want[33] = 0
 	if got, err := parseCiphertext(marshalCiphertext(want)); !bytes.Equal(got, want) {
 		t.Errorf("round trip = %x, %v; want %x", got, err, want)
 	}

@@ -23,7 +23,8 @@ func ConfigureTransport(t *http.Transport, config *Config) {
 		if err != nil {
 			return nil, err
 		}
-		named, dial := *config, t.DialContext
+		named := *config
+		dial := t.DialContext
 		if named.Authorities != nil {
 			named.ServerName = host
 		}

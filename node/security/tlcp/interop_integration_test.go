@@ -35,9 +35,11 @@ func TestWiresharkDecrypts(t *testing.T) {
 			}
 		}
 		a, b := sockets(t)
-		a.change, b.change = watch("I"), watch("O")
+		a.change = watch("I")
+		b.change = watch("O")
 		cc, sc := configs(suite)
-		client, server := Client(a, cc), Server(b, sc)
+		client := Client(a, cc)
+		server := Server(b, sc)
 		mustShake(t, client, server)
 		client.Write([]byte("GET /secret HTTP/1.1\r\n\r\n"))
 		server.Write([]byte("HTTP/1.1 204 No Content\r\n\r\n"))
@@ -48,7 +50,8 @@ func TestWiresharkDecrypts(t *testing.T) {
 		dir := t.TempDir()
 		os.WriteFile(filepath.Join(dir, "keys"), fmt.Appendf(nil, "PMS_CLIENT_RANDOM %x %x\n", flights[0][11:43], premaster), 0o600)
 		cmd := exec.Command("sh", "-c", "text2pcap -q -D -T 50000,443 - capture && tshark -r capture -o tls.keylog_file:keys -O tls,http")
-		cmd.Dir, cmd.Stdin = dir, &dump
+		cmd.Dir = dir
+		cmd.Stdin = &dump
 		out, err := cmd.CombinedOutput()
 		for _, want := range []string{suite.String(), "GET /secret", "204 No Content"} {
 			if !strings.Contains(string(out), want) {

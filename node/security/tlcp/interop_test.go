@@ -31,7 +31,8 @@ func TestGmtlsServer(t *testing.T) {
 		cc, _ := configs()
 		sc := gmtlsConfig("server")
 		sc.ClientAuth = policy
-		client, server := Client(a, cc), gmtls.Server(b, sc)
+		client := Client(a, cc)
+		server := gmtls.Server(b, sc)
 		mustShake(t, client, server)
 		echo(t, client, server)
 	}
@@ -48,7 +49,8 @@ func TestGmtlsClient(t *testing.T) {
 	cc.Certificates[0].Certificate = append(cc.Certificates[0].Certificate, cc.Certificates[1].Certificate...)
 	for _, sc.ClientAuth = range []ClientAuth{NoClientCert, RequireClientCert} {
 		a, b := sockets(t)
-		client, server := gmtls.Client(a, cc), Server(b, sc)
+		client := gmtls.Client(a, cc)
+		server := Server(b, sc)
 		mustShake(t, client, server)
 		echo(t, client, server)
 	}

@@ -49,7 +49,8 @@ type protection interface {
 type macHeader [13]byte
 
 func (h *macHeader) withLength(n int) []byte {
-	h[11], h[12] = byte(n>>8), byte(n)
+	h[11] = byte(n >> 8)
+	h[12] = byte(n)
 	return h[:]
 }
 
@@ -57,14 +58,17 @@ func (h *macHeader) withLength(n int) []byte {
 func workingKeys(suite Suite, master, clientRandom, serverRandom []byte) (client, server protection) {
 	block := prf(2*(macSize+keySize), master, []byte("key expansion"), serverRandom, clientRandom)
 	next := func(n int) (key []byte) {
-		key, block = block[:n], block[n:]
+		key = block[:n]
+		block = block[n:]
 		return key
 	}
 	if suite == GCM {
-		clientKey, serverKey := next(keySize), next(keySize)
+		clientKey := next(keySize)
+		serverKey := next(keySize)
 		return newGCM(clientKey, next(saltSize)), newGCM(serverKey, next(saltSize))
 	}
-	clientMAC, serverMAC := next(macSize), next(macSize)
+	clientMAC := next(macSize)
+	serverMAC := next(macSize)
 	return newCBC(next(keySize), clientMAC), newCBC(next(keySize), serverMAC)
 }
 

@@ -59,7 +59,8 @@ func splitSubject(c *certs.Certificate) (name string, rest []pkix.AttributeTypeA
 // differInRole reports whether two names are equal but for one word, as "server sign" and "server enc" are.
 func differInRole(sign, encrypt string) bool {
 	for sign != "" && encrypt != "" && sign[0] == encrypt[0] {
-		sign, encrypt = sign[1:], encrypt[1:]
+		sign = sign[1:]
+		encrypt = encrypt[1:]
 	}
 	return slices.ContainsFunc([][2]string{{"sign", "enc"}, {"sign", "encrypt"}, {"签名", "加密"}}, func(words [2]string) bool {
 		rest, found := strings.CutPrefix(sign, words[0])

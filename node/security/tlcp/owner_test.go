@@ -13,7 +13,8 @@ import (
 func TestPairWithTwoNames(t *testing.T) {
 	named := func(organization, name string, hosts ...string) edit {
 		return func(c *smx509.Certificate) {
-			c.Subject, c.DNSNames = pkix.Name{Organization: []string{organization}, CommonName: name}, nil
+			c.Subject = pkix.Name{Organization: []string{organization}, CommonName: name}
+			c.DNSNames = nil
 			for _, host := range hosts {
 				if ip := net.ParseIP(host); ip != nil {
 					c.IPAddresses = append(c.IPAddresses, ip)
@@ -47,9 +48,11 @@ func TestPairWithTwoNames(t *testing.T) {
 		"another issuer":        {named("O", "a sign", "a"), named("O", "a enc", "a"), other, ErrTwoOwners},
 		"a further common name": {named("O", "a sign"), twoNames, root, ErrTwoOwners},
 	} {
-		s, e := root.issue("", smx509.KeyUsageDigitalSignature, c.sign), c.issuer.issue("", smx509.KeyUsageKeyEncipherment, c.encrypt)
+		s := root.issue("", smx509.KeyUsageDigitalSignature, c.sign)
+		e := c.issuer.issue("", smx509.KeyUsageKeyEncipherment, c.encrypt)
 		cc, sc := configs()
-		cc.ServerName, sc.Identity = "", always(&Identity{Sign: s.cert, SignKey: s.key, Encrypt: e.cert, EncryptKey: e.key})
+		cc.ServerName = ""
+		sc.Identity = always(&Identity{Sign: s.cert, SignKey: s.key, Encrypt: e.cert, EncryptKey: e.key})
 		a, b := sockets(t)
 		if err, _ := shake(Client(a, cc), Server(b, sc)); !errors.Is(err, c.want) {
 			t.Errorf("%s: Handshake() = %v, want %v", name, err, c.want)

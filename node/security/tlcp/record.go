@@ -44,7 +44,9 @@ type direction struct {
 // next returns the header of the next protected record, without its length.
 func (d *direction) next(kind byte) *macHeader {
 	binary.BigEndian.PutUint64(d.header[:], d.sequence)
-	d.header[8], d.header[9], d.header[10] = kind, version>>8, version&0xff
+	d.header[8] = kind
+	d.header[9] = version >> 8
+	d.header[10] = version & 0xff
 	d.sequence++
 	return &d.header
 }
@@ -96,7 +98,8 @@ func (r *reader) anyRecord() (kind byte, body []byte, err error) {
 	if err := r.fill(headerSize); err != nil {
 		return 0, nil, err
 	}
-	kind, n := r.raw[0], int(binary.BigEndian.Uint16(r.raw[3:]))
+	kind = r.raw[0]
+	n := int(binary.BigEndian.Uint16(r.raw[3:]))
 	switch {
 	case binary.BigEndian.Uint16(r.raw[1:]) != version:
 		return 0, nil, ErrNotTLCP
@@ -106,7 +109,8 @@ func (r *reader) anyRecord() (kind byte, body []byte, err error) {
 	if err := r.fill(headerSize + n); err != nil {
 		return 0, nil, err
 	}
-	body, r.raw = r.raw[headerSize:headerSize+n], r.raw[headerSize+n:]
+	body = r.raw[headerSize : headerSize+n]
+	r.raw = r.raw[headerSize+n:]
 	if r.protection != nil {
 		var ok bool
 		if body, ok = r.protection.open(r.next(kind), body); !ok {

@@ -58,7 +58,8 @@ func TestKnownAnswers(t *testing.T) {
 
 // The lengths put the end of the plaintext at each position of an SM3 block.
 func TestCBCPaddings(t *testing.T) {
-	key, macKey := []byte("0123456789abcdef"), bytes.Repeat([]byte{7}, macSize)
+	key := []byte("0123456789abcdef")
+	macKey := bytes.Repeat([]byte{7}, macSize)
 	c := newCBC(key, macKey)
 	open := func(content []byte) ([]byte, bool) {
 		body := append(make([]byte, blockSize), content...)
@@ -124,7 +125,8 @@ func TestRecordCutInTwo(t *testing.T) {
 		for _, suite := range bothSuites {
 			a, b := net.Pipe()
 			cc, sc := configs(suite)
-			client, server := Client(a, cc), Server(b, sc)
+			client := Client(a, cc)
+			server := Server(b, sc)
 			mustShake(t, client, server)
 			got := make([]byte, 10)
 			for cut, size := 1, 2; cut < size; cut++ {
@@ -154,7 +156,8 @@ func TestBadRecordsEndTheConnection(t *testing.T) {
 		for _, name := range []string{"changed", "repeated", "dropped", "made into two", "forged close_notify", "renegotiation"} {
 			client, server := connect(t, suite)
 			next := func(kind byte) []byte { return client.out.appendRecords(nil, kind, []byte("hello")) }
-			first, want := next(recordData), errAltered
+			first := next(recordData)
+			want := errAltered
 			var bad []byte
 			switch name {
 			case "changed":
@@ -170,7 +173,8 @@ func TestBadRecordsEndTheConnection(t *testing.T) {
 			case "forged close_notify":
 				bad = plainRecord(recordAlert, warning, 0)
 			case "renegotiation":
-				bad, want = next(recordHandshake), errUnexpected
+				bad = next(recordHandshake)
+				want = errUnexpected
 			}
 			client.conn.Write(slices.Concat(first, bad, next(recordData)))
 			got, err := io.ReadAll(server)
@@ -189,7 +193,8 @@ func TestCloseWithAPeerThatDoesNotRead(t *testing.T) {
 		for _, blocked := range []func(*Conn, []byte) (int, error){(*Conn).Read, (*Conn).Write} {
 			a, b := net.Pipe()
 			cc, sc := configs()
-			client, done := Client(a, cc), make(chan error)
+			client := Client(a, cc)
+			done := make(chan error)
 			mustShake(t, client, Server(b, sc))
 			go func() {
 				_, err := blocked(client, []byte{0})

@@ -28,7 +28,8 @@ func TestRevokedKeyFailsTheHandshake(t *testing.T) {
 	} {
 		a, b := sockets(t)
 		cc, sc := configs()
-		cc.Authorities, sc.Authorities = always(revoking(c.revoked)), always(revoking(c.revoked))
+		cc.Authorities = always(revoking(c.revoked))
+		sc.Authorities = always(revoking(c.revoked))
 		owner, other := shake(Client(a, cc), Server(b, sc))
 		if c.byClient {
 			owner, other = other, owner
@@ -46,7 +47,8 @@ func TestRevokedKeyEndsAnOpenConnection(t *testing.T) {
 		a, b := sockets(t)
 		cc, sc := configs()
 		sc.Authorities = current.Load
-		client, server := Client(a, cc), Server(b, sc)
+		client := Client(a, cc)
+		server := Server(b, sc)
 		mustShake(t, client, server)
 		must(client.Write([]byte{1}))
 		must(client.Write([]byte{2}))

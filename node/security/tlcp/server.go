@@ -75,7 +75,8 @@ func (h *handshake) readClientKeyExchange() error {
 
 // readCertificateVerify accepts both readings of the standard: a signature of the messages' digest, and GmSSL's of the messages.
 func (h *handshake) readCertificateVerify() error {
-	digest, messages := h.digest(), h.transcript
+	digest := h.digest()
+	messages := h.transcript
 	signature, err := h.readVector(typeCertificateVerify)
 	if err != nil {
 		return err

@@ -158,7 +158,8 @@ func (f *Files) refresh() {
 	if !changed && !due && (!f.waiting || f.unsigned()) {
 		return
 	}
-	f.waiting, f.retry = f.unsigned(), time.Time{}
+	f.waiting = f.unsigned()
+	f.retry = time.Time{}
 	if err := f.load(); err != nil {
 		if errors.Is(err, sm2sig.ErrUnavailable) {
 			f.retry = time.Now().Add(time.Minute)
@@ -178,7 +179,8 @@ func (f *Files) unsigned() bool {
 }
 
 func (f *Files) load() (err error) {
-	old, c := f.content.Load(), &content{Trusted: f.cfg.Trusted}
+	old := f.content.Load()
+	c := &content{Trusted: f.cfg.Trusted}
 	if f.cfg.CA != "" {
 		if c.Trusted, err = read(f.cfg.CA, f.cfg.Signed); err != nil {
 			return err

@@ -18,11 +18,13 @@ import (
 
 func TestReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca, s := tlcpcerttest.New(t), tlcpcert.Subject{Name: "server"}
+		ca := tlcpcerttest.New(t)
+		s := tlcpcert.Subject{Name: "server"}
 		paths := ca.Issue(t, s)
 		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: paths, LoadKey: tlcpcerttest.LoadKey}))
 		first := f.Identity()
-		sign, encrypt := first.SignKey.Public(), first.EncryptKey.Public()
+		sign := first.SignKey.Public()
+		encrypt := first.EncryptKey.Public()
 		replace := func(text []byte) {
 			time.Sleep(time.Second) // fake time
 			if os.WriteFile(paths.Certificate, text, 0o600) != nil || os.Chtimes(paths.Certificate, time.Now(), time.Now()) != nil {
@@ -54,7 +56,9 @@ func TestReload(t *testing.T) {
 
 func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca, key, main := tlcpcerttest.New(t), trusttest.NewKey(), filepath.Join(t.TempDir(), "node.yaml")
+		ca := tlcpcerttest.New(t)
+		key := trusttest.NewKey()
+		main := filepath.Join(t.TempDir(), "node.yaml")
 		write := func(path string, text []byte) []byte {
 			time.Sleep(time.Second) // fake time
 			if err := os.WriteFile(path, text, 0o600); err != nil {
@@ -82,7 +86,9 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 
 func TestRenewalWaitsForTheKeyServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca, s, away := tlcpcerttest.New(t), tlcpcert.Subject{Name: "server"}, false
+		ca := tlcpcerttest.New(t)
+		s := tlcpcert.Subject{Name: "server"}
+		away := false
 		paths := ca.Issue(t, s)
 		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{
 			Paths: paths,

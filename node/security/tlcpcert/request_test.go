@@ -10,7 +10,8 @@ import (
 )
 
 func TestParseRequest(t *testing.T) {
-	sign, encrypt := trusttest.NewKey(), trusttest.NewKey().Public()
+	sign := trusttest.NewKey()
+	encrypt := trusttest.NewKey().Public()
 	good := trusttest.Must(tlcpcert.MakeRequest("counter", sign, encrypt))
 	r, err := tlcpcert.ParseRequest(good)
 	if err != nil || !r.Sign.Equal(sign.Public()) || !r.Encrypt.Equal(encrypt) {

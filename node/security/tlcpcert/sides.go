@@ -43,7 +43,8 @@ func (f *Files) ServerConfig(requireCertificate bool) *tlcp.Config {
 		c.ClientAuth = tlcp.OptionalClientCert
 	}
 	// Strangers can cause these lines, so each kind has a limit. Their noise must not hide the server's own fault.
-	own, others := &rate.Sometimes{Interval: logEvery}, &rate.Sometimes{First: 10, Interval: logEvery}
+	own := &rate.Sometimes{Interval: logEvery}
+	others := &rate.Sometimes{First: 10, Interval: logEvery}
 	c.Failed = func(remote net.Addr, err error) {
 		switch {
 		case errors.Is(err, sm2sig.ErrUnavailable):

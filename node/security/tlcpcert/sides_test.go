@@ -37,7 +37,8 @@ func (c connFrom) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 
 func TestFloodOfHandshakesLocksNobodyElseOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := tlcpcerttest.New(t).Open(t, tlcpcert.Subject{Name: "server"})
-		id, server := f.Identity(), f.ServerConfig(false)
+		id := f.Identity()
+		server := f.ServerConfig(false)
 		id.SignKey = sm2sig.NewRemote(id.SignKey.Public(), slowKey{key: id.SignKey, busy: make(chan struct{}, 1)})
 		var all sync.WaitGroup
 		defer all.Wait()

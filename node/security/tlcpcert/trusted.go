@@ -42,7 +42,8 @@ func Revoke(text []byte, keys []trust.KeyID) ([]byte, error) {
 	}
 	for _, key := range keys {
 		if !slices.Contains(t.Revoked, key) {
-			text, t.Revoked = fmt.Appendf(text, revokedBlock, key), append(t.Revoked, key)
+			text = fmt.Appendf(text, revokedBlock, key)
+			t.Revoked = append(t.Revoked, key)
 		}
 	}
 	_, err = ParseTrusted(text)

@@ -24,7 +24,8 @@ func mustWrite(t testing.TB, path string, text []byte) {
 }
 
 func TestRevokedKeysInACAFile(t *testing.T) {
-	ca, keys := tlcpcerttest.New(t), []trust.KeyID{{1}, {0xab}}
+	ca := tlcpcerttest.New(t)
+	keys := []trust.KeyID{{1}, {0xab}}
 	good := trusttest.Must(tlcpcert.Revoke(bytes.TrimSpace(ca.PEM()), slices.Concat(keys, keys)))
 	for name, c := range map[string]struct {
 		text []byte
@@ -58,7 +59,8 @@ func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 		ca := tlcpcerttest.New(t)
 		cfg := tlcpcert.Config{Paths: ca.Issue(t, tlcpcert.Subject{Name: "server"}), LoadKey: tlcpcerttest.LoadKey}
 		f := trusttest.Must(tlcpcert.Open(cfg))
-		own, thief := f.Identity(), trusttest.Must(tlcpcert.ReadPair(ca.Issue(t, tlcpcert.Subject{Name: "thief"}).Certificate))
+		own := f.Identity()
+		thief := trusttest.Must(tlcpcert.ReadPair(ca.Issue(t, tlcpcert.Subject{Name: "thief"}).Certificate))
 		if err := f.Authorities().Verify(thief, false, time.Now()); err != nil {
 			t.Fatal(err)
 		}

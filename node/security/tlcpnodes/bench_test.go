@@ -15,7 +15,8 @@ import (
 func BenchmarkClusterHandshake(b *testing.B) {
 	withAndWithoutTLCP(b, func(b *testing.B, f *nodetest.Federation) {
 		nodes := f.Clusters[0].Nodes
-		from, to := trusttest.Must(nodetest.OpenClusterPort(nodes[0], nil)), trusttest.Must(nodetest.OpenClusterPort(nodes[1], nil))
+		from := trusttest.Must(nodetest.OpenClusterPort(nodes[0], nil))
+		to := trusttest.Must(nodetest.OpenClusterPort(nodes[1], nil))
 		defer from.Close()
 		defer to.Close()
 		for b.Loop() {
@@ -30,7 +31,8 @@ func BenchmarkClusterHandshake(b *testing.B) {
 // most 1.8 times the time of Noise alone.
 func BenchmarkFederationHandshake(b *testing.B) {
 	withAndWithoutTLCP(b, func(b *testing.B, f *nodetest.Federation) {
-		from, to := trusttest.Must(f.OpenPort(f.Clusters[0].Nodes[0], nil)), trusttest.Must(f.OpenPort(f.Clusters[1].Nodes[0], nil))
+		from := trusttest.Must(f.OpenPort(f.Clusters[0].Nodes[0], nil))
+		to := trusttest.Must(f.OpenPort(f.Clusters[1].Nodes[0], nil))
 		defer from.Close()
 		defer to.Close()
 		for b.Loop() {

@@ -33,7 +33,8 @@ import (
 
 func TestCluster(t *testing.T) {
 	f := trusttest.Must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Nodes: 2, TLCP: true}}}))
-	ca, other := tlcpcerttest.New(t), tlcpcerttest.New(t)
+	ca := tlcpcerttest.New(t)
+	other := tlcpcerttest.New(t)
 	if err := os.WriteFile(other.File, append(other.PEM(), ca.PEM()...), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -42,9 +43,11 @@ func TestCluster(t *testing.T) {
 		return func(c *raftport.Config) { c.Channel = &tlcpnodes.Cluster{Files: files} }
 	}
 	tls := func(c *raftport.Config) {
-		c.Channel, c.Credentials = nil, consensustest.NewCA().Issue(raftport.NodeURI("310000", "node-1"), nil)
+		c.Channel = nil
+		c.Credentials = consensustest.NewCA().Issue(raftport.NodeURI("310000", "node-1"), nil)
 	}
-	one, two := as(ca, "310000", "node-1"), as(ca, "310000", "node-2")
+	one := as(ca, "310000", "node-1")
+	two := as(ca, "310000", "node-2")
 	for _, c := range []struct {
 		name     string
 		from, to func(*raftport.Config)
@@ -58,7 +61,8 @@ func TestCluster(t *testing.T) {
 		{"to TLS", one, tls, raftport.ErrOtherProtocol},
 		{"from TLS", tls, two, raftport.ErrOtherProtocol},
 	} {
-		from, to := trusttest.Must(nodetest.OpenClusterPort(f.Nodes()[0], c.from)), trusttest.Must(nodetest.OpenClusterPort(f.Nodes()[1], c.to))
+		from := trusttest.Must(nodetest.OpenClusterPort(f.Nodes()[0], c.from))
+		to := trusttest.Must(nodetest.OpenClusterPort(f.Nodes()[1], c.to))
 		if err := from.Handshake(to); !errors.Is(err, c.want) {
 			t.Errorf("Handshake(%s) = %v, want %v", c.name, err, c.want)
 		}
@@ -128,7 +132,8 @@ func TestFederation(t *testing.T) {
 	open := func(t *testing.T, i int, change func(*transport.Config)) (*nodetest.FederationPort, *transcript) {
 		log := new(transcript)
 		p := trusttest.Must(f.OpenPort(f.Nodes()[i], func(c *transport.Config) {
-			c.Logger, c.Rejected = slog.New(slog.NewTextHandler(log, nil)), func(reason string) { io.WriteString(log, reason) }
+			c.Logger = slog.New(slog.NewTextHandler(log, nil))
+			c.Rejected = func(reason string) { io.WriteString(log, reason) }
 			change(c)
 		}))
 		t.Cleanup(func() { p.Close() })
@@ -170,7 +175,10 @@ func TestFederation(t *testing.T) {
 		}
 	})
 	t.Run("a gateway speaks TLCP for its node", func(t *testing.T) {
-		a, _ := open(t, 0, func(c *transport.Config) { c.Via, c.TLCP = gateway(t, second, c.TLCP, io.Discard), nil })
+		a, _ := open(t, 0, func(c *transport.Config) {
+			c.Via = gateway(t, second, c.TLCP, io.Discard)
+			c.TLCP = nil
+		})
 		b, _ := open(t, 1, unchanged)
 		connect(t, a, b, true)
 	})
@@ -245,7 +253,10 @@ func TestFederation(t *testing.T) {
 	t.Run("the bounds precede the handshake", func(t *testing.T) {
 		a, _ := open(t, 0, unchanged)
 		seen := new(transcript)
-		b, rejections := open(t, 1, func(c *transport.Config) { c.LimitLoopback, c.TLCP = true, counted{c.TLCP, seen} })
+		b, rejections := open(t, 1, func(c *transport.Config) {
+			c.LimitLoopback = true
+			c.TLCP = counted{c.TLCP, seen}
+		})
 		stall(t, 60)
 		connect(t, a, b, false)
 		rejections.await(t, admission.ReasonAddressBusy)

@@ -19,7 +19,8 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 		ca.Send = true
 		return ca
 	}
-	named, key := selfSigned(), trusttest.NewKey()
+	named := selfSigned()
+	key := trusttest.NewKey()
 	w.Admit("310000").Entry.CAKey = named.Key.Public()
 	chained := &tlcpcert.Authority{Key: key, Certificate: w.Root.Certify(certs.Template{CommonName: "ca", Organization: w.Admit("330000").Entry.NameZH, CA: true}, key.Public())}
 	list := w.NextNational(nil)

@@ -26,7 +26,10 @@ func issue(ca *tlcpcert.Authority, s tlcpcert.Subject) *tlcp.Peer {
 }
 
 func TestWhichPairsTheFederationTrusts(t *testing.T) {
-	const sh, zj = "310000", "330000"
+	const (
+		sh = "310000"
+		zj = "330000"
+	)
 	w := trusttest.NewWorld(trusttest.Config{})
 	below := func(parent *trusttest.CA, name string) *tlcpcert.Authority {
 		key := trusttest.NewKey()
@@ -35,8 +38,11 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	asCA := func(a *tlcpcert.Authority) *trusttest.CA {
 		return &trusttest.CA{Certificate: a.Certificate, Key: a.Key}
 	}
-	shanghai, zhejiang, outside := below(w.Root, w.Admit(sh).Entry.NameZH), below(w.Root, w.Admit(zj).Entry.NameZH), tlcpcerttest.New(t)
-	list, node := w.NextNational(nil), Subject(sh, "n1")
+	shanghai := below(w.Root, w.Admit(sh).Entry.NameZH)
+	zhejiang := below(w.Root, w.Admit(zj).Entry.NameZH)
+	outside := tlcpcerttest.New(t)
+	list := w.NextNational(nil)
+	node := Subject(sh, "n1")
 	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: outside.File}}, zj, "", func() *national.Document { return list }))
 	check := func(name string, p *tlcp.Peer, at time.Time, want string) {
 		t.Helper()
@@ -45,7 +51,8 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 			t.Errorf("verify(%s) = %q, %v, want error %q", name, got, err, want)
 		}
 	}
-	good, now := issue(shanghai, node), time.Now()
+	good := issue(shanghai, node)
+	now := time.Now()
 	check("a pair of its province", good, now, "")
 	check("a pair of the configured CA", issue(outside.Authority, node), now, "")
 	check("an expired pair", good, now.AddDate(3, 0, 0), "not in force")
@@ -118,7 +125,8 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
 	w.Admit("310000")
 	w.Admit("330000")
-	list, file := w.NextNational(nil), filepath.Join(t.TempDir(), "ca.pem")
+	list := w.NextNational(nil)
+	file := filepath.Join(t.TempDir(), "ca.pem")
 	private := trusttest.Must(tlcpcert.NewAuthority(PrivateCAPrefix+"330000", trusttest.NewKey(), time.Now()))
 	if err := os.WriteFile(file, private.PEM(), 0o600); err != nil || private.Certificate.PathLen != 0 {
 		t.Fatalf("writing the CA: %v; path length %d, want 0", err, private.Certificate.PathLen)

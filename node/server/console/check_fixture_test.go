@@ -37,19 +37,27 @@ type counter struct {
 func newCounter(t testing.TB) *counter {
 	types := []string{"licence"}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: types}}}}})
-	c, province := &counter{Federation: f, node: f.Nodes()[0]}, f.Provinces["310000"]
-	f.NextNational(func(l *national.List) { l.Provinces[0].NameZH, l.Provinces[0].NameEN = "上海市", "Shanghai" })
+	c := &counter{Federation: f, node: f.Nodes()[0]}
+	province := f.Provinces["310000"]
+	f.NextNational(func(l *national.List) {
+		l.Provinces[0].NameZH = "上海市"
+		l.Provinces[0].NameEN = "Shanghai"
+	})
 	if err := f.PublishNational(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	police, housing := province.Authorities[0], province.AddAuthority(trusttest.Grant{ID: "housing", Types: types})
+	police := province.Authorities[0]
+	housing := province.AddAuthority(trusttest.Grant{ID: "housing", Types: types})
 	draft := province.DraftList()
 	for i := range draft.Anchors {
 		switch a := &draft.Anchors[i]; a.ID {
 		case police.ID:
-			a.Name, a.Formats = "上海市公安局", append(a.Formats, "PDF")
+			a.Name = "上海市公安局"
+			a.Formats = append(a.Formats, "PDF")
 		case housing.ID:
-			a.Name, a.StatusCoverage.Kind, a.StatusCoverage.Since = counterMarkup, list.CoverageNone, 0
+			a.Name = counterMarkup
+			a.StatusCoverage.Kind = list.CoverageNone
+			a.StatusCoverage.Since = 0
 		}
 	}
 	if err := f.Publish(t.Context(), draft); err != nil {
@@ -68,8 +76,10 @@ func newCounter(t testing.TB) *counter {
 	for !strings.Contains(c.valid, "  ") { // the page must not join spaces
 		c.valid = police.Encode(claims(police))
 	}
-	c.revoked, c.indeterminate = withStatus(statuslog.StatusRevoked), withStatus(statuslog.StatusOther)
-	c.warned, c.forged = housing.Encode(claims(housing)), trusttest.Must(qrcode.Encode(claims(police), trusttest.NewKey(), nil))
+	c.revoked = withStatus(statuslog.StatusRevoked)
+	c.indeterminate = withStatus(statuslog.StatusOther)
+	c.warned = housing.Encode(claims(housing))
+	c.forged = trusttest.Must(qrcode.Encode(claims(police), trusttest.NewKey(), nil))
 	if err := f.WaitLists(t.Context(), c.node); err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +125,8 @@ func counterPaste(p *browsertest.Page, text string) {
 func counterScan(p *browsertest.Page, text string, key func(string) string) {
 	codes := map[rune]string{' ': "Space", '$': "Digit4", '%': "Digit5", '*': "Digit8", '+': "Equal", '-': "Minus", '.': "Period", '/': "Slash", ':': "Semicolon"}
 	for _, c := range text {
-		code, letter := codes[c], c >= 'A'
+		code := codes[c]
+		letter := c >= 'A'
 		if letter {
 			code = "Key" + string(c)
 		} else if code == "" {

@@ -82,7 +82,9 @@ func (c *counter) testResults(t *testing.T, p *browsertest.Page) {
 	counterPaste(p, c.warned+"\r\n")
 	p.WaitText(".facts", "47 分钟") // the authority's age, not the head's
 	restore()
-	withHeartbeat.Result, withHeartbeat.Issuer, withHeartbeat.Claimed = verdict.Indeterminate, nil, &verdict.Claimed{Name: counterMarkup, Signed: true}
+	withHeartbeat.Result = verdict.Indeterminate
+	withHeartbeat.Issuer = nil
+	withHeartbeat.Claimed = &verdict.Claimed{Name: counterMarkup, Signed: true}
 	withHeartbeat.Reasons = []verdict.Reason{verdict.IssuerNotEnrolled.Reason()}
 	restore = p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(withHeartbeat))))
 	counterPaste(p, c.valid+"\r\n")
@@ -242,7 +244,8 @@ func (c *counter) wantPrinted(t *testing.T, p *browsertest.Page, want verdict.Re
 		pdf, _, err = page.PrintToPDF().WithPreferCSSPageSize(true).Do(ctx)
 		return err
 	}))
-	pages, a5 := bytes.Count(pdf, []byte("/MediaBox")), bytes.Count(pdf, []byte("/MediaBox [0 0 420"))
+	pages := bytes.Count(pdf, []byte("/MediaBox"))
+	a5 := bytes.Count(pdf, []byte("/MediaBox [0 0 420"))
 	if pages != 1 || a5 != 1 {
 		t.Errorf("the receipt prints on %d pages, %d of them A5, want one A5 page", pages, a5)
 	}
@@ -321,7 +324,8 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 }
 
 func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
-	police, dir := c.Provinces["310000"].Authorities[0], t.TempDir()
+	police := c.Provinces["310000"].Authorities[0]
+	dir := t.TempDir()
 	by := ofdtest.Value{Signer: ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}, Time: c.Now()}
 	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
 	p.Upload("#files", counterFile(t, dir, "issued.pdf", file))
@@ -332,7 +336,8 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	p.WaitText(".receipt", "签章文件核验回执")
 
 	v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: base64.StdEncoding.EncodeToString(file)}))
-	v.Result, v.Reasons = verdict.Invalid, []verdict.Reason{verdict.CredentialRevoked.Reason()}
+	v.Result = verdict.Invalid
+	v.Reasons = []verdict.Reason{verdict.CredentialRevoked.Reason()}
 	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(map[string]any{"verdict": v}))))
 	p.Upload("#files", counterFile(t, dir, "revoked.pdf", file))
 	p.WaitText(".verdict.no", "系统显示文件已被吊销")

@@ -22,7 +22,8 @@ func TestHandler(t *testing.T) {
 	h := console.New()
 	get := func(path, header, value string, want int) *httptest.ResponseRecorder {
 		t.Helper()
-		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, console.Path+path, nil)
+		w := httptest.NewRecorder()
+		r := httptest.NewRequest(http.MethodGet, console.Path+path, nil)
 		r.Header.Set(header, value)
 		h.ServeHTTP(w, r)
 		if policy := w.Header().Get("Content-Security-Policy"); w.Code != want || policy != console.Policy {

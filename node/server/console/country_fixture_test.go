@@ -19,7 +19,10 @@ import (
 )
 
 const (
-	shanghai, guangdong, guizhou, qinghai trust.Province = "310000", "440000", "520000", "630000"
+	shanghai  trust.Province = "310000"
+	guangdong trust.Province = "440000"
+	guizhou   trust.Province = "520000"
+	qinghai   trust.Province = "630000"
 
 	countryMarkup = "<img src=x><b>某局</b>"
 )
@@ -34,7 +37,9 @@ type country struct {
 func newCountry(t *testing.T) *country {
 	standIns := slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool { return p == shanghai || p == identifier.CentralBodies })
 	policy := national.DefaultPolicy()
-	policy.Clocks.HeadInterval, policy.Clocks.MaxHeadAge = 2, 3600 // no head grows stale while the test runs
+	// no head grows stale while the test runs
+	policy.Clocks.HeadInterval = 2
+	policy.Clocks.MaxHeadAge = 3600
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: shanghai}}, StandIns: standIns, Policy: policy})
 	c := &country{Federation: f, node: f.Nodes()[0], standIns: standIns}
 	c.NextNational(func(l *national.List) {
@@ -64,7 +69,9 @@ func newCountry(t *testing.T) *country {
 func (c *country) grant(p *trusttest.Province, id, name, credentialType string) {
 	p.AddAuthority(trusttest.Grant{ID: id, Types: []string{credentialType}})
 	a := &p.NewAnchors[len(p.NewAnchors)-1]
-	a.Name, a.Since, a.StatusCoverage = name, c.Now(), list.Coverage{Kind: list.CoverageLog, Since: c.Now()}
+	a.Name = name
+	a.Since = c.Now()
+	a.StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: c.Now()}
 }
 
 // publish publishes the next trust list of p, and waits until the node has it.

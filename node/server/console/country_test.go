@@ -130,7 +130,8 @@ func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	c.NextNational(func(l *national.List) {
 		e := entry(l, guangdong)
 		e.History = []national.Period{{Status: e.Status, Since: e.Since}}
-		e.Status, e.Since = national.Suspended, c.Now()
+		e.Status = national.Suspended
+		e.Since = c.Now()
 		e.Compromised = &national.Compromise{
 			Head:      national.HeadRef{Epoch: honest.Epoch, Sequence: honest.Sequence, Digest: honest.Digest},
 			TrustList: honest.TrustList.Digest,

@@ -58,7 +58,8 @@ func TestIssue(t *testing.T) {
 		},
 		{Province: "520000"},
 	}})
-	home, nodes := f.Provinces["310000"], f.Clusters[0].Nodes
+	home := f.Provinces["310000"]
+	nodes := f.Clusters[0].Nodes
 	renamed := home.DraftList()
 	renamed.ApprovalAbove = 10_000
 	for i := range renamed.Anchors {
@@ -128,7 +129,8 @@ func (o *issueOffice) wantVerdict(code string, want verdict.Result, announced st
 
 // suspend survives personal data, markup, an ended session, a lost response and a colleague's competing change.
 func (o *issueOffice) suspend(code, handle string) {
-	li, wang := o.li, o.wang
+	li := o.li
+	wang := o.wang
 	o.wantVerdict(code, verdict.Valid, "")
 	issueScan(li, code)
 	issueSee(li, "没有状态记录", "nothing-stated")
@@ -173,7 +175,8 @@ func (o *issueOffice) suspend(code, handle string) {
 }
 
 func (o *issueOffice) revoke(code string) {
-	li, wang := o.li, o.wang
+	li := o.li
+	wang := o.wang
 	li.Press("吊销、注销")
 	li.Fill("#reason", "行政处罚决定已生效")
 	li.Audit("issue-revoke")
@@ -195,7 +198,8 @@ func (o *issueOffice) revoke(code string) {
 
 // correct first withdraws the proposal while the second officer is reading it.
 func (o *issueOffice) correct(code string) {
-	li, wang := o.li, o.wang
+	li := o.li
+	wang := o.wang
 	propose := func() {
 		li.Press("更正")
 		issueConfirm(li, "提请复核")
@@ -242,7 +246,8 @@ func (o *issueOffice) file(text string) string {
 }
 
 func (o *issueOffice) uploadFaults() {
-	li, text := o.li, "handle,status,reason,effective\r\n"
+	li := o.li
+	text := "handle,status,reason,effective\r\n"
 	for i, rest := range []string{
 		`,注销,"期满,""未延续""",`, ",作废,,", "0,吊销,,", ",吊销,310101199001011234,", ",吊销,,2026-02-30T00:00:00Z", ",吊销,,2999-01-01T00:00:00Z", `,"吊销,,`,
 	} {
@@ -272,7 +277,8 @@ func (o *issueOffice) uploadResumes() {
 	for i := range 8200 {
 		text = fmt.Appendf(text, "%032x,暂扣\n", 100+i)
 	}
-	li, path := o.li, o.file(string(text))
+	li := o.li
+	path := o.file(string(text))
 	for _, p := range []*browsertest.Page{li, o.wang} {
 		p.Press("返回证照状态")
 		p.Press("批量上传")

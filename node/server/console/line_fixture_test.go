@@ -62,7 +62,8 @@ func newLine(t testing.TB, node string) *line {
 func (l *line) set(bitRate float64, stallAt int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.bitRate, l.stallAt = bitRate, stallAt
+	l.bitRate = bitRate
+	l.stallAt = stallAt
 	l.changed.Broadcast()
 }
 
@@ -70,7 +71,10 @@ func (l *line) set(bitRate float64, stallAt int) {
 func (l *line) take() (crossed, requests int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	crossed, requests, l.crossed, l.requests = l.crossed, l.requests, 0, 0
+	crossed = l.crossed
+	requests = l.requests
+	l.crossed = 0
+	l.requests = 0
 	return crossed, requests
 }
 
@@ -85,7 +89,8 @@ func (l *line) carry(direction int, from, to net.Conn) {
 		}
 		l.mu.Lock()
 		if bytes.HasPrefix(buffer[:n], []byte("POST /v1/verify")) {
-			l.requests, carried = l.requests+1, 0
+			l.requests = l.requests + 1
+			carried = 0
 		}
 		for carried += n; direction == 0 && carried > l.stallAt; {
 			l.changed.Wait()

@@ -31,7 +31,10 @@ func (g *gallery) largePDF() []byte {
 
 // threePages returns a sealed OFD file of three pages and 1.3 MB.
 func (g *gallery) threePages(t testing.TB) []byte {
-	const root, third = "Doc_0/Document.xml", `<ofd:Page ID="9100" BaseLoc="Pages/Page_2/Content.xml"/></ofd:Pages>`
+	const (
+		root  = "Doc_0/Document.xml"
+		third = `<ofd:Page ID="9100" BaseLoc="Pages/Page_2/Content.xml"/></ofd:Pages>`
+	)
 	files := g.unsealed.With(root, bytes.Replace(g.unsealed.Data(root), []byte("</ofd:Pages>"), []byte(third), 1))
 	return g.sealOFD(files.With("Doc_0/Pages/Page_2/Content.xml", files.Data(ofdbuild.PageFile)).With("Doc_0/font.bin", apitest.Noise(1_300_000))).Zip(t)
 }
@@ -205,9 +208,11 @@ func TestBadLine(t *testing.T) {
 // BenchmarkLine measures the verdict, the view and the receipt of a PDF of 1.3 MB on a slow line, and the verdicts on two such files.
 // Run it with: go test -tags e2e ./node/server/console -run '^$' -bench Line -benchtime 3x
 func BenchmarkLine(b *testing.B) {
-	g, dir := newGallery(b), b.TempDir()
+	g := newGallery(b)
+	dir := b.TempDir()
 	file := g.largePDF()
-	first, second := counterFile(b, dir, "1.pdf", file), counterFile(b, dir, "2.pdf", file)
+	first := counterFile(b, dir, "1.pdf", file)
+	second := counterFile(b, dir, "2.pdf", file)
 	for _, megabits := range []float64{1, 2, 10} {
 		measure := func(name string, files int, work func(*browsertest.Page)) {
 			b.Run(fmt.Sprintf("%s/%vMbit", name, megabits), func(b *testing.B) {

@@ -18,7 +18,8 @@ import (
 func TestOfficersAreToldOfARestore(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}}}})
 	n := f.Nodes()[0]
-	operator, officer := browsertest.Token(t, n, "duty", ""), browsertest.Token(t, n, "li", f.Provinces["310000"].Authorities[0].Code)
+	operator := browsertest.Token(t, n, "duty", "")
+	officer := browsertest.Token(t, n, "li", f.Provinces["310000"].Authorities[0].Code)
 	var backup bytes.Buffer
 	trusttest.Must(n.Client.Snapshot(t.Context(), operator, &backup))
 	trusttest.Must(0, n.Stop())

@@ -33,7 +33,8 @@ var embeddedPage = sync.OnceValue(func() *offlinePage { return newOfflinePage(em
 
 // newOfflinePage ignores errors because it only touches memory.
 func newOfflinePage(program, support []byte) *offlinePage {
-	digest, names := sha256.New(), []string{}
+	digest := sha256.New()
+	names := []string{}
 	add := func(name string, content []byte) {
 		fmt.Fprintf(digest, "%s %x\n", name, sha256.Sum256(content))
 		names = append(names, name)

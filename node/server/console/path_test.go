@@ -25,7 +25,8 @@ import (
 func TestUnderAPath(t *testing.T) {
 	browsertest.Require(t)
 	browsertest.BuildVerifier(t)
-	provider, port := openidtest.Start(t), trusttest.Must(freeports.Take(1))[0]
+	provider := openidtest.Start(t)
+	port := trusttest.Must(freeports.Take(1))[0]
 	base := fmt.Sprintf("https://%s:%d/hutong", browsertest.RemoteHost, port)
 	oidc := &config.OIDC{
 		Issuer:           provider.URL,
@@ -38,9 +39,13 @@ func TestUnderAPath(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 		Province:    "310000",
 		Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
-		Configure:   func(c *config.Config) { c.API.OIDC, c.API.TrustedProxies = oidc, []string{"127.0.0.1/32"} },
+		Configure: func(c *config.Config) {
+			c.API.OIDC = oidc
+			c.API.TrustedProxies = []string{"127.0.0.1/32"}
+		},
 	}}})
-	n, police := f.Nodes()[0], f.Provinces["310000"].Authorities[0]
+	n := f.Nodes()[0]
+	police := f.Provinces["310000"].Authorities[0]
 	nginx := servers.ForTest(t, servers.NginxSite{File: "../../../deploy/nginx/hutong.conf", Nodes: []string{n.API()}, Path: "/hutong", Port: port}.Start)
 	code, _ := police.Issue()
 

@@ -69,7 +69,10 @@ func (c *patrolCorpus) add(name, text string) {
 
 // start starts a node whose province lists the signers of the corpus. They are single signers, because the data lacks their CAs.
 func (c *patrolCorpus) start(t *testing.T) *nodetest.Node {
-	own := nodetest.ClusterPlan{Province: "310000", Configure: func(c *config.Config) { c.API.Rate.PerSecond, c.API.Rate.Burst = 10_000, 10_000 }}
+	own := nodetest.ClusterPlan{Province: "310000", Configure: func(c *config.Config) {
+		c.API.Rate.PerSecond = 10_000
+		c.API.Rate.Burst = 10_000
+	}}
 	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{own}}
 	for _, a := range c.anchors {
 		plan.Roots = append(plan.Roots, a.Certificate)
@@ -117,9 +120,12 @@ func TestPatrolEqualsNode(t *testing.T) {
 	p.WaitText("button", "下载到本机")
 	p.save("下载到本机")
 
-	read, signed := map[string]int{}, map[string]int{} // by format
+	// by format
+	read := map[string]int{}
+	signed := map[string]int{}
 	for name, request := range corpus.requests {
-		online, offline := patrolAskNode(t, n, request), new(verdict.Verdict)
+		online := patrolAskNode(t, n, request)
+		offline := new(verdict.Verdict)
 		p.Eval(fmt.Sprintf(`import("/console/patrol/pack.js").then((pack) =>
 			pack.judge(new Blob([Uint8Array.from(atob(%q), (c) => c.charCodeAt(0))]), { validAt: %d }))`,
 			base64.StdEncoding.EncodeToString([]byte(request.Credential)), int64(online.ValidAt)), offline)

@@ -40,9 +40,11 @@ func (l *patrolLink) modify(r *http.Response) error {
 	var parts [][]byte
 	l.mu.Lock()
 	if i := slices.IndexFunc(pinned, func(ref pack.Ref) bool { return arrived[ref.Digest] != nil }); i >= 0 {
-		parts, l.sent = [][]byte{arrived[pinned[i].Digest]}, append(l.sent, pinned[i].Digest.String())
+		parts = [][]byte{arrived[pinned[i].Digest]}
+		l.sent = append(l.sent, pinned[i].Digest.String())
 	}
-	pause, first := l.pause, len(l.sent) == 1
+	pause := l.pause
+	first := len(l.sent) == 1
 	l.mu.Unlock()
 	if pause != nil && !first {
 		select {
@@ -59,7 +61,9 @@ func (l *patrolLink) modify(r *http.Response) error {
 func (l *patrolLink) take() (sent []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	sent, l.sent, l.pause = l.sent, nil, nil
+	sent = l.sent
+	l.sent = nil
+	l.pause = nil
 	return sent
 }
 
@@ -78,7 +82,8 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", Authorities: grants}, {Province: "440000", Authorities: grants},
 	}})
-	n, police := f.Nodes()[0], f.Provinces["310000"].Authorities[0]
+	n := f.Nodes()[0]
+	police := f.Provinces["310000"].Authorities[0]
 	good, _ := police.Issue()
 	revoked, handle := police.Issue()
 	elsewhere, _ := f.Provinces["440000"].Authorities[0].Issue()

@@ -97,7 +97,9 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: licence}, {ID: "trade", Types: licence}}},
 		{Province: "440000", Authorities: []trusttest.Grant{{ID: "police", Types: licence}}},
 	}})
-	home, n, shanghai := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces["310000"]
+	home := f.Clusters[0].Nodes[0]
+	n := f.Clusters[1].Nodes[0]
+	shanghai := f.Provinces["310000"]
 	const markup = "<b>公安局</b>"
 	renamed := shanghai.DraftList()
 	renamed.Anchors[slices.IndexFunc(renamed.Anchors, func(a list.Anchor) bool { return a.ID == "police" })].Name = markup
@@ -192,7 +194,8 @@ func patrolProxy(t *testing.T, n *nodetest.Node, cut *atomic.Int64) string {
 func TestPatrolBadInput(t *testing.T) {
 	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}})
-	n, police := f.Nodes()[0], f.Provinces["310000"].Authorities[0]
+	n := f.Nodes()[0]
+	police := f.Provinces["310000"].Authorities[0]
 	good, _ := police.Issue()
 	revoked, handle := police.Issue()
 	events := []statuslog.Event{trusttest.Event(handle, statuslog.StatusRevoked)}

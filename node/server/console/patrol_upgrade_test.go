@@ -32,7 +32,8 @@ func TestPatrolUpgrade(t *testing.T) {
 		}
 	}}
 	proxy.ModifyResponse = func(r *http.Response) error {
-		name, old := path.Base(r.Request.URL.Path), r.Header.Get(console.VersionHeader)
+		name := path.Base(r.Request.URL.Path)
+		old := r.Header.Get(console.VersionHeader)
 		if !begun.Load() || (name == "verdict.wasm" && !finished.Load()) {
 			return nil
 		}

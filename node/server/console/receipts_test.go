@@ -34,7 +34,9 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}}, {Province: "330000"},
 	}})
-	signer, here, police := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces["310000"].Authorities[0]
+	signer := f.Clusters[0].Nodes[0]
+	here := f.Clusters[1].Nodes[0]
+	police := f.Provinces["310000"].Authorities[0]
 	code, handle := police.Issue()
 	p := browsertest.Open(t, browsertest.URL(signer, ""))
 	p.WaitText("#result", "结果会显示在这里")
@@ -53,7 +55,8 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	}
 	trusttest.Must(signer.Client.PushPublished(t.Context(), police.Token, police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))))
 
-	genuine, dir := []byte(signed.Envelope), t.TempDir()
+	genuine := []byte(signed.Envelope)
+	dir := t.TempDir()
 	if paper == nil {
 		paper = trusttest.Must(receipt.PNG(genuine))
 	}

@@ -16,7 +16,10 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-const citizen, citizenNumber = "示例甲", "990000199001010017"
+const (
+	citizen       = "示例甲"
+	citizenNumber = "990000199001010017"
+)
 
 // keepDownloads stores the last saved file in window.saved.
 const keepDownloads = `URL.createObjectURL = (blob) => { window.saved = blob; return "" }; HTMLAnchorElement.prototype.click = () => {}`

@@ -41,7 +41,8 @@ func signinRemote(address string) string {
 
 func TestSignInWithToken(t *testing.T) {
 	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
-	token, other := browsertest.Token(t, n, "<b>值班</b>", ""), browsertest.Token(t, n, "other", "")
+	token := browsertest.Token(t, n, "<b>值班</b>", "")
+	other := browsertest.Token(t, n, "other", "")
 	page := browsertest.URL(n, "signin.html")
 
 	p := browsertest.Open(t, signinRemote(page))
@@ -111,7 +112,8 @@ func TestSignInAgainstAnotherOrigin(t *testing.T) {
 // TestSignInWithOIDC puts an HTTPS proxy before two nodes and sends requests to each in turn.
 func TestSignInWithOIDC(t *testing.T) {
 	browsertest.Require(t)
-	provider, proxy := openidtest.Start(t), httptest.NewUnstartedServer(nil)
+	provider := openidtest.Start(t)
+	proxy := httptest.NewUnstartedServer(nil)
 	t.Cleanup(proxy.Close)
 	base := "https://" + signinRemote(proxy.Listener.Addr().String())
 	oidc := &config.OIDC{
@@ -126,7 +128,8 @@ func TestSignInWithOIDC(t *testing.T) {
 		Province: "440000",
 		Nodes:    2,
 		Configure: func(c *config.Config) {
-			c.API.OIDC, c.API.TrustedProxies = oidc, []string{"127.0.0.1/32"}
+			c.API.OIDC = oidc
+			c.API.TrustedProxies = []string{"127.0.0.1/32"}
 		},
 	}}}).Nodes()
 	var turn atomic.Int64

@@ -15,7 +15,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-const generateCommand, buildCommand = "go generate ./cmd/hutong-wasm", "go build -tags verifier ./cmd/hutong"
+const (
+	generateCommand = "go generate ./cmd/hutong-wasm"
+	buildCommand    = "go build -tags verifier ./cmd/hutong"
+)
 
 func fetch(h http.Handler, name string) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()

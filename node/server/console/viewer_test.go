@@ -44,12 +44,16 @@ func newGallery(t testing.TB) *gallery {
 	grants := []trusttest.Grant{{ID: "police", Types: []string{driving}}, {ID: "seals", Types: []string{}}}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}})
 	province := f.Provinces["310000"]
-	police, maker, draft := province.Authorities[0], province.Authorities[1], province.DraftList()
+	police := province.Authorities[0]
+	maker := province.Authorities[1]
+	draft := province.DraftList()
 	draft.Counter = []list.CounterFields{{Type: driving, Fields: []string{"准驾车型"}}}
 	for i := range draft.Anchors {
 		switch a := &draft.Anchors[i]; a.ID {
 		case police.ID: // without a log, a pack can call its licences valid
-			a.Name, a.Formats, a.StatusCoverage = "上海市公安局", []string{"HT1", "OFD", "PDF"}, list.Coverage{Kind: list.CoverageNone}
+			a.Name = "上海市公安局"
+			a.Formats = []string{"HT1", "OFD", "PDF"}
+			a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 		case maker.ID:
 			a.Roles = []list.Role{list.RoleSealMaker}
 		}
@@ -57,7 +61,8 @@ func newGallery(t testing.TB) *gallery {
 	if err := f.Publish(t.Context(), draft); err != nil {
 		t.Fatal(err)
 	}
-	now, signer := f.Now(), ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}
+	now := f.Now()
+	signer := ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}
 	seal := ofdtest.Seal{
 		Version: 4,
 		Maker:   ofdtest.Holder{Certificate: maker.Certificate, Key: maker.Key},
@@ -67,7 +72,8 @@ func newGallery(t testing.TB) *gallery {
 		Until:   now + 86400,
 		Picture: trusttest.Must(specimen.Seal("上海市公安局")),
 	}
-	g, dir := &gallery{node: f.Nodes()[0], police: police}, t.TempDir()
+	g := &gallery{node: f.Nodes()[0], police: police}
+	dir := t.TempDir()
 	g.sealOFD = func(files ofdtest.Files) ofdtest.Files {
 		return files.Sign(t, ofdtest.Signing{Stamps: []string{specimen.Stamp}, Value: ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t), Time: now}})
 	}

@@ -49,7 +49,10 @@ type Host struct {
 
 // SetRegistry sets the four fields that lead to the registry of a node.
 func (h *Host) SetRegistry(r *consensus.Registry) {
-	h.Source, h.Registry, h.Published, h.Members = r.Source, r, Published{r}, Members{r}
+	h.Source = r.Source
+	h.Registry = r
+	h.Published = Published{r}
+	h.Members = Members{r}
 }
 
 // Now returns the time of the clock.

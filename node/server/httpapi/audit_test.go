@@ -84,7 +84,8 @@ type fakeAudit struct {
 func (a *fakeAudit) record(method string, e auditlog.Entry) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.calls, a.about = append(a.calls, method+"/"+e.Who+"/"+e.Outcome), e.About
+	a.calls = append(a.calls, method+"/"+e.Who+"/"+e.Outcome)
+	a.about = e.About
 	if method == a.failing {
 		return auditlog.ErrUnavailable
 	}
@@ -98,10 +99,12 @@ func (a *fakeAudit) Begin(e auditlog.Entry) error { return a.record("begin", e) 
 func (a *fakeAudit) Commit(e auditlog.Entry) error { return a.record("commit", e) }
 
 func TestRequestsReachTheAuditLog(t *testing.T) {
-	w, log := apitest.Open(t), new(fakeAudit)
+	w := apitest.Open(t)
+	log := new(fakeAudit)
 	f := w.FrontWith(t, func(c *apitest.Config) {
 		nobody := sharing.New(sharing.Config{Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, false }})
-		c.Audit, c.More = log, func(f *apitest.Front) []route.Route { return sharing.Routes(nobody, f.Verifying) }
+		c.Audit = log
+		c.More = func(f *apitest.Front) []route.Route { return sharing.Routes(nobody, f.Verifying) }
 	})
 	text, handle := apitest.Issue(t, w.Operated)
 	subject := fmt.Sprintf("subject:%x", [32]byte(statuslog.HandleSubject(handle[:])))
@@ -143,7 +146,8 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 	}
 	*log = fakeAudit{}
 	w.FrontWith(t, func(c *apitest.Config) {
-		c.Audit, c.AddressFilter = log, apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 0, 0)
+		c.Audit = log
+		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 0, 0)
 	}).Send(revoke)
 	if !slices.Equal(log.calls, []string{"add//403"}) {
 		t.Errorf("a forbidden address left %q", log.calls)
@@ -157,12 +161,15 @@ func (silentSender) Ask(context.Context, query.Query) query.Answer {
 }
 
 func TestAuditNamesWhatARequestNames(t *testing.T) {
-	w, log := apitest.Open(t), new(fakeAudit)
+	w := apitest.Open(t)
+	log := new(fakeAudit)
 	f := w.FrontWith(t, func(c *apitest.Config) {
-		c.Audit, c.Issuing.Proposals = log, w.Registry
+		c.Audit = log
+		c.Issuing.Proposals = w.Registry
 		c.More = func(f *apitest.Front) []route.Route { return queries.Routes(f.Shared, silentSender{}, nil) }
 	})
-	id, credential := strings.ToLower(apitest.Licence), "identifier:"+apitest.Licence
+	id := strings.ToLower(apitest.Licence)
+	credential := "identifier:" + apitest.Licence
 	events := fmt.Sprintf(`{"authority":%q,"events":[{"identifier":%q,"status":"suspended"}]}`, w.Operated.Code, id)
 	fields := fmt.Sprintf(`{"operation":"compare","fields":{"ZZBS":%q,"CZZT":"示例 甲","certificateHolderCode":"99000019900101001x"}}`, id)
 	for _, c := range [][3]string{
@@ -180,7 +187,9 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 
 // BenchmarkAuditedVerdict includes the work of the log's goroutine if it runs with -cpu 1.
 func BenchmarkAuditedVerdict(b *testing.B) {
-	w, key, dir := apitest.Open(b), trusttest.Must(sm2sig.Generate(nil)), b.TempDir()
+	w := apitest.Open(b)
+	key := trusttest.Must(sm2sig.Generate(nil))
+	dir := b.TempDir()
 	text, _ := apitest.Issue(b, w.Own)
 	log := trusttest.Must(auditlog.Open(auditlog.Config{
 		Dir:          filepath.Join(dir, "log"),
@@ -198,7 +207,8 @@ func BenchmarkAuditedVerdict(b *testing.B) {
 		b.Run(fmt.Sprint("audit=", audit != nil), func(b *testing.B) {
 			f := w.FrontWith(b, func(c *apitest.Config) { c.Audit = audit })
 			for b.Loop() {
-				r, out := httptest.NewRequest(http.MethodPost, apitest.VerifyPath, strings.NewReader(text)), httptest.NewRecorder()
+				r := httptest.NewRequest(http.MethodPost, apitest.VerifyPath, strings.NewReader(text))
+				out := httptest.NewRecorder()
 				r.Header = http.Header{"Content-Type": {"text/plain"}, "Authorization": {"Bearer " + w.OwnToken}}
 				f.ServeHTTP(out, r)
 				if out.Code != http.StatusOK {

@@ -108,7 +108,8 @@ func (o *connection) move(to *list.List) {
 	if o.in != nil {
 		o.in.Remove(o.at)
 	}
-	o.in, o.at = to, to.PushBack(o)
+	o.in = to
+	o.at = to.PushBack(o)
 }
 
 // forget drops a connection. The caller holds mu.

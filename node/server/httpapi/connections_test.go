@@ -68,7 +68,10 @@ func closed(conn net.Conn, d time.Duration) bool {
 // TestConnectionsOfOneAddress checks that an address over its limit evicts only its own idle connections, and is rejected if it has
 // none.
 func TestConnectionsOfOneAddress(t *testing.T) {
-	f, at := serve(t, apitest.Open(t), func(c *apitest.Config) { c.Connections, c.PerAddress = 100, 4 })
+	f, at := serve(t, apitest.Open(t), func(c *apitest.Config) {
+		c.Connections = 100
+		c.PerAddress = 4
+	})
 	dial := func(address int) net.Conn {
 		t.Helper()
 		c, err := dialFrom(address, at)
@@ -156,7 +159,10 @@ func TestSlowRequestsYield(t *testing.T) {
 	c := httpapi.NewConnections(10, 8)
 	come := func(address string) (net.Conn, bool) {
 		here, there := net.Pipe()
-		t.Cleanup(func() { _, _ = here.Close(), there.Close() })
+		t.Cleanup(func() {
+			_ = here.Close()
+			_ = there.Close()
+		})
 		conn := &caller{Conn: here, from: address + ":1"}
 		if !c.Admit(conn) {
 			return there, false

@@ -114,12 +114,16 @@ func TestRequestsBeforeCatchingUp(t *testing.T) {
 		{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)},
 	} {
 		var leader consistencySpy
-		f := w.FrontWith(t, func(c *apitest.Config) { c.Reader, c.Consistency = lagging{c.Reader}, &leader })
+		f := w.FrontWith(t, func(c *apitest.Config) {
+			c.Reader = lagging{c.Reader}
+			c.Consistency = &leader
+		})
 		if got := f.Send(ask); got.Code != http.StatusOK || leader.linearize != 1 {
 			t.Errorf("%s: status %d after asking the leader %d times, want 200 after once", ask.Path, got.Code, leader.linearize)
 		}
 		f = w.FrontWith(t, func(c *apitest.Config) {
-			c.Reader, c.Consistency = lagging{c.Reader}, &consistencySpy{err: consensus.ErrNoLeader}
+			c.Reader = lagging{c.Reader}
+			c.Consistency = &consistencySpy{err: consensus.ErrNoLeader}
 		})
 		got := f.Send(ask)
 		if strings.Contains(got.Body.String(), `"result":"valid"`) || !strings.Contains(got.Body.String(), "no-leader") {
@@ -142,7 +146,8 @@ func (r recovering) ReadTx() *consensus.ReadTx {
 func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.FrontWith(t, func(c *apitest.Config) {
-		c.Reader, c.HeadKeys = recovering{w.Registry}, []*sm2sig.PrivateKey{w.HeadKey()}
+		c.Reader = recovering{w.Registry}
+		c.HeadKeys = []*sm2sig.PrivateKey{w.HeadKey()}
 		maker := packs.New(packs.Config{Own: sample.Code, HeadKeys: c.HeadKeys, Clock: time.Now, Source: recovering{w.Registry}})
 		c.More = func(f *apitest.Front) []route.Route {
 			return append(packs.Routes(f.Shared, maker.Make), feed.Feature().Routes(f.Shared)...)
@@ -183,7 +188,8 @@ func TestBackupCatchesUp(t *testing.T) {
 		seen := consistencySpy{err: test.leader}
 		f := w.FrontWith(t, func(cfg *apitest.Config) {
 			cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-			cfg.Operate.Backups, cfg.Consistency = stateBackups{w.Registry}, &seen
+			cfg.Operate.Backups = stateBackups{w.Registry}
+			cfg.Consistency = &seen
 			if !test.caughtUp {
 				cfg.Reader = lagging{cfg.Reader}
 			}

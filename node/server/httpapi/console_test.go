@@ -22,7 +22,8 @@ func TestConsoleIsForBrowsers(t *testing.T) {
 		{"203.0.113.7/32", "/v1/node", "text/html", http.StatusForbidden, "json"},
 	} {
 		f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
-			c.Console, c.AddressFilter = console.New(), apitest.AddressFilter(t, []string{row.allow}, 0, 0)
+			c.Console = console.New()
+			c.AddressFilter = apitest.AddressFilter(t, []string{row.allow}, 0, 0)
 		})
 		w := f.Send(apitest.Request{Method: http.MethodGet, Path: row.path, Header: http.Header{"Accept": {row.accept}}})
 		if media := w.Header().Get("Content-Type"); w.Code != row.status || !strings.Contains(media, row.media) {

@@ -14,7 +14,8 @@ func TestExampleIsServed(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.FrontWith(t, apitest.With(t, anchors.Feature(), w.Host()))
 	get := func(province, token string) *httptest.ResponseRecorder { // not f.Send, because openapi.json lacks the example
-		r, out := httptest.NewRequest(http.MethodGet, "/v1/trust-lists/"+province+"/count", nil), httptest.NewRecorder()
+		r := httptest.NewRequest(http.MethodGet, "/v1/trust-lists/"+province+"/count", nil)
+		out := httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer "+token)
 		f.ServeHTTP(out, r)
 		return out

@@ -11,7 +11,8 @@ import (
 
 func TestProblemLanguage(t *testing.T) {
 	for header, want := range map[string]string{"zh-CN,en;q=0.8": "没有领导节点", "": "no leader", "en,zh;q=0.5": "no leader", "tr": "no leader"} {
-		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
+		w := httptest.NewRecorder()
+		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.Header.Set("Accept-Language", header)
 		route.WriteProblem(w, r, route.Unavailable("no-leader", "no leader").Problem)
 		if body := w.Body.String(); !strings.Contains(body, want) || !strings.Contains(body, `"code":"no-leader"`) {

@@ -41,7 +41,8 @@ func (h *sessionHandler) byCertificate(r *http.Request) *http.Request {
 
 // provenCertificate returns the digest of a certificate whose key the client has used.
 func (h *sessionHandler) provenCertificate(r *http.Request) (none trust.Digest, _ error) {
-	site, peer := r.Header.Get("Sec-Fetch-Site"), clientCertificate(r)
+	site := r.Header.Get("Sec-Fetch-Site")
+	peer := clientCertificate(r)
 	switch {
 	case r.Header.Get("Authorization") != "":
 		return none, errTwoLogins

@@ -37,7 +37,8 @@ const refusal = "refusal"
 // record calls the sample province. A GET without parameters needs no row here, if the sample serves it.
 func record(t *testing.T) exchanges {
 	w := apitest.Open(t)
-	f, recorded := w.Front(t), exchanges{}
+	f := w.Front(t)
+	recorded := exchanges{}
 	send := func(name, path string, body any) int {
 		var x exchange
 		r := httptest.NewRequest(http.MethodGet, path, nil)
@@ -128,7 +129,8 @@ func (x exchange) fits(d *apitest.Description, name string) error {
 
 // TestOpenAPIExamples checks the kept examples against their schemas, and that the node still answers such requests in that way.
 func TestOpenAPIExamples(t *testing.T) {
-	described, kept := trusttest.Must(apitest.Describe(httpapi.OpenAPI())), examples(t)
+	described := trusttest.Must(apitest.Describe(httpapi.OpenAPI()))
+	kept := examples(t)
 	for name, x := range kept {
 		if err := x.fits(described, name); err != nil {
 			t.Errorf("the example of %s does not fit: %v; run go generate ./node/server/httpapi", name, err)

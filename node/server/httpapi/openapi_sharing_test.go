@@ -46,7 +46,8 @@ var sharingDocs = []struct{ path, zh, en, members, returns string }{
 // membersOf returns the schema of an object with the given members, in the notation of sharingDocs.
 func membersOf(members string) object {
 	other := map[string]string{"useCause": "object", "certData": "object", "metadataRange": "array", "certCodes": "array", "status": "integer"}
-	properties, required := object{}, []string{}
+	properties := object{}
+	required := []string{}
 	for member := range strings.FieldsSeq(members) {
 		name, needed := strings.CutSuffix(member, "!")
 		properties[name] = object{"type": "string"}
@@ -75,7 +76,10 @@ func sharingPaths() object {
 	}
 	paths := object{}
 	add := func(method, path, zh, en string, o object) {
-		o["operationId"], o["summary"], o["x-summary-zh"], o["tags"] = method+strings.ReplaceAll(path, "/", "-"), en, zh, []string{tagOf(path)}
+		o["operationId"] = method + strings.ReplaceAll(path, "/", "-")
+		o["summary"] = en
+		o["x-summary-zh"] = zh
+		o["tags"] = []string{tagOf(path)}
 		paths[path] = object{method: o}
 	}
 	for _, d := range sharingDocs {

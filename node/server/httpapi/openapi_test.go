@@ -147,7 +147,8 @@ func neverNull(s *jsonschema.Schema) {
 	case 0:
 		s.Types = nil
 	case 1:
-		s.Type, s.Types = s.Types[0], nil
+		s.Type = s.Types[0]
+		s.Types = nil
 	default:
 		for _, x := range s.Types {
 			s.OneOf = append(s.OneOf, &jsonschema.Schema{Type: x})
@@ -219,7 +220,8 @@ type object = map[string]any
 
 // openAPI returns the description of all routes, in OpenAPI 3.1.
 func openAPI(t *testing.T, shown exchanges) []byte {
-	requests, answers := []reflect.Type{}, []reflect.Type{reflect.TypeFor[api.Problem]()}
+	requests := []reflect.Type{}
+	answers := []reflect.Type{reflect.TypeFor[api.Problem]()}
 	paths := sharingPaths()
 	for _, r := range node.Routes() {
 		if r.Match != nil { // see sharingPaths
@@ -331,7 +333,8 @@ func tagOf(path string) string {
 
 // security returns the alternative ways to authorize a route that has a token.
 func security(r route.Route) []object {
-	token, session := object{"token": []string{}}, object{"session": []string{}}
+	token := object{"token": []string{}}
+	session := object{"session": []string{}}
 	switch {
 	case r.Token == "session":
 		return []object{session}
@@ -371,7 +374,8 @@ func TestTokensAreDescribed(t *testing.T) {
 	guard := route.NewGuard(new(route.Shared), apitest.Open(t).Tokens, slog.Default())
 	for _, rt := range node.Routes() {
 		rt.Handle = func(*route.Call) error { return nil }
-		out, in := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
+		out := httptest.NewRecorder()
+		in := httptest.NewRequest(http.MethodGet, "/", nil)
 		in.Header.Set("X-Forwarded-For", "192.0.2.1") // so that api.followers admits nobody
 		guard.Handler(rt)(out, in)
 		if out.Code == http.StatusUnauthorized && rt.Token == "" {

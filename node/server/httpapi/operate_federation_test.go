@@ -44,7 +44,10 @@ func TestFederationTellsOperatorsMore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := w.FrontWith(t, func(c *apitest.Config) { c.Operate.Peers, c.Tokens = onePeer{}, tokens })
+	f := w.FrontWith(t, func(c *apitest.Config) {
+		c.Operate.Peers = onePeer{}
+		c.Tokens = tokens
+	})
 	var state api.FederationState
 	answer := f.Send(apitest.Request{Path: "/v1/federation"})
 	apitest.Read(t, answer, &state)

@@ -42,7 +42,8 @@ func TestReadyAsksTheNode(t *testing.T) {
 	} {
 		f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
 			cfg.Reader = apitest.FixedView{View: registry.New(healthyView(now)), LeaderID: "a"}
-			cfg.Clock, cfg.Operate.Health = func() time.Time { return now.Std() }, test.health
+			cfg.Clock = func() time.Time { return now.Std() }
+			cfg.Operate.Health = test.health
 		})
 		got := f.Send(apitest.Request{Path: "/readyz?verbose"})
 		if got.Code != test.status || !strings.Contains(got.Body.String(), test.line) {
@@ -66,7 +67,8 @@ func TestWarnings(t *testing.T) {
 			v := healthyView(now)
 			issued(test.head, "310000")(&v)
 			f := w.FrontWith(t, func(cfg *apitest.Config) {
-				cfg.Reader, cfg.Clock = apitest.FixedView{View: registry.New(v), LeaderID: "a"}, now.Std
+				cfg.Reader = apitest.FixedView{View: registry.New(v), LeaderID: "a"}
+				cfg.Clock = now.Std
 			})
 			for _, path := range []string{"/readyz?verbose", "/v1/node"} {
 				got := f.Send(apitest.Request{Path: path})
@@ -85,7 +87,8 @@ func TestVerdictWithClockInDoubt(t *testing.T) {
 	w := apitest.Open(t)
 	code, _ := apitest.Issue(t, w.Operated)
 	f := w.FrontWith(t, func(cfg *apitest.Config) {
-		cfg.Clock, cfg.Operate.Health = func() time.Time { return time.Now().AddDate(30, 0, 0) }, healthy{Clock: "ahead"}
+		cfg.Clock = func() time.Time { return time.Now().AddDate(30, 0, 0) }
+		cfg.Operate.Health = healthy{Clock: "ahead"}
 	})
 	got := f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify", Kind: "text/plain", Body: code}).Body.String()
 	if !strings.Contains(got, `"result":"indeterminate"`) || !strings.Contains(got, "clock-in-doubt") {

@@ -35,7 +35,8 @@ func (c *cluster) Nodes(context.Context) ([]api.ClusterNode, error) {
 }
 
 func (c *cluster) AddJoinToken(_ context.Context, d trust.Digest, expires trust.Time) error {
-	c.digest, c.expires = d, expires
+	c.digest = d
+	c.expires = expires
 	return c.note("token")
 }
 
@@ -167,8 +168,11 @@ func TestJoin(t *testing.T) {
 	if left := made.Expires - trust.TimeOf(time.Now()); left < 50 || left > 61 {
 		t.Errorf("the token is good for %d s, want about 60", left)
 	}
-	send.Path, send.Token, send.Body = "/v1/cluster/join", made.Token, `{"id":"n4","address":"127.0.0.1:1"}`
-	c.digest, c.asked = trust.Digest{}, nil
+	send.Path = "/v1/cluster/join"
+	send.Token = made.Token
+	send.Body = `{"id":"n4","address":"127.0.0.1:1"}`
+	c.digest = trust.Digest{}
+	c.asked = nil
 	var nodes api.Cluster
 	apitest.Read(t, f.Send(send), &nodes)
 	want := "join n4 127.0.0.1:1"
@@ -182,7 +186,8 @@ func TestJoin(t *testing.T) {
 	c.asked = nil
 	send.Token = ""
 	apitest.WantProblem(t, f.Send(send).Result(), http.StatusUnauthorized, "unauthorized")
-	send.Token, send.Body = made.Token, `{"id":"n4"}`
+	send.Token = made.Token
+	send.Body = `{"id":"n4"}`
 	apitest.WantProblem(t, f.Send(send).Result(), http.StatusBadRequest, "malformed")
 	if c.asked != nil {
 		t.Errorf("what was refused asked for %q", c.asked)

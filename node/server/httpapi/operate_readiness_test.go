@@ -73,9 +73,11 @@ func TestReady(t *testing.T) {
 				cfg.Reader = apitest.FixedView{View: registry.New(v), LeaderID: c.leader, Behind: c.failed == "caught-up"}
 				cfg.Clock = func() time.Time { return now.Std() }
 			})
-			status, word := http.StatusOK, "ready\n"
+			status := http.StatusOK
+			word := "ready\n"
 			if c.failed != "" {
-				status, word = http.StatusServiceUnavailable, "not ready\n"
+				status = http.StatusServiceUnavailable
+				word = "not ready\n"
 			}
 			brief := f.Send(apitest.Request{Path: "/readyz"})
 			if brief.Code != status || brief.Body.String() != word {
@@ -112,7 +114,9 @@ func TestSuspendedNodeSaysSo(t *testing.T) {
 	v := healthyView(now)
 	issued(now-3600, "330000", "440000")(&v)
 	own := v.Provinces[v.Own].Entry
-	own.Status, own.Since, own.Reason = national.Suspended, now-3600, "trust list"
+	own.Status = national.Suspended
+	own.Since = now - 3600
+	own.Reason = "trust list"
 	f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
 		cfg.Reader = apitest.FixedView{View: registry.New(v), LeaderID: "a"}
 		cfg.Clock = func() time.Time { return now.Std() }
@@ -166,7 +170,8 @@ func issued(at trust.Time, codes ...trust.Province) func(*registry.View) {
 func without(codes ...trust.Province) func(*registry.View) {
 	return func(v *registry.View) {
 		for _, code := range codes {
-			v.Provinces[code].Head, v.Provinces[code].List = nil, nil
+			v.Provinces[code].Head = nil
+			v.Provinces[code].List = nil
 		}
 	}
 }

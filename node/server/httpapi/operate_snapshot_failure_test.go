@@ -25,7 +25,8 @@ func TestUnsentBackupDoesNotLookComplete(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "access.yaml")
 	token := trusttest.Must(access.AddOperatorToken(file, "operator"))
 	server := httptest.NewServer(apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
-		c.Tokens, c.Operate.Backups = trusttest.Must(access.OpenTokens(file)), brokenBackups{}
+		c.Tokens = trusttest.Must(access.OpenTokens(file))
+		c.Operate.Backups = brokenBackups{}
 	}))
 	defer server.Close()
 	send := func(method string) (status int, err error) {

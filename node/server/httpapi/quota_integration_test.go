@@ -32,7 +32,8 @@ func flood(t *testing.T, f *apitest.Front, n int, r apitest.Request, announced, 
 		settled.Add(1)
 		settle := sync.OnceFunc(settled.Done)
 		in := httptest.NewRequest(http.MethodPost, r.Path, &stalled{left: sent, resting: settle, end: end})
-		in.ContentLength, in.RemoteAddr = int64(announced), "198.51.100.7:1"
+		in.ContentLength = int64(announced)
+		in.RemoteAddr = "198.51.100.7:1"
 		in.Header.Set("Content-Type", r.Kind)
 		in.Header.Set("Authorization", "Bearer "+r.Token)
 		answered.Go(func() {

@@ -29,7 +29,9 @@ func TestOverload(t *testing.T) {
 	writer := &registryWriter{writes{busy}, writes{busy}}
 	f := w.FrontWith(t, func(cfg *apitest.Config) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
-		cfg.Issuing.StatusLog, cfg.Lists, cfg.Operate.Members = writer, writer, busyCluster{err: busy}
+		cfg.Issuing.StatusLog = writer
+		cfg.Lists = writer
+		cfg.Operate.Members = busyCluster{err: busy}
 	})
 	_, handle := apitest.Issue(t, w.Own)
 	signed := string(w.Own.Batch(1, apitest.Revoked(handle)...))
@@ -59,7 +61,9 @@ func TestOverload(t *testing.T) {
 		if held, _ := c.bound.Used(); held != 0 {
 			t.Errorf("%s: %d bytes are held after the answer, want none", c.in.Path, held)
 		}
-		writer.StatusLog, writer.Lists = w.Registry, w.Registry // the real registry is not busy
+		// the real registry is not busy
+		writer.StatusLog = w.Registry
+		writer.Lists = w.Registry
 		release := fill(t, c.bound, c.bound.Limit()-len(c.in.Body)+1)
 		before := w.Held()
 		apitest.WantProblem(t, f.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")
@@ -67,7 +71,8 @@ func TestOverload(t *testing.T) {
 			t.Errorf("%s: the registry holds %+v, want what it held: %+v", c.in.Path, after, before)
 		}
 		release()
-		writer.StatusLog, writer.Lists = writes{busy}, writes{busy}
+		writer.StatusLog = writes{busy}
+		writer.Lists = writes{busy}
 	}
 }
 
@@ -87,7 +92,8 @@ func fill(t *testing.T, quota *route.BodyQuota, n int) (release func()) {
 		if err := claim.Add(share); err != nil {
 			t.Fatal(err)
 		}
-		claims, n = append(claims, claim), n-share
+		claims = append(claims, claim)
+		n = n - share
 	}
 	return func() {
 		for _, claim := range claims {

@@ -154,7 +154,8 @@ func TestEvents(t *testing.T) {
 func TestLists(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)
-	number, list := currentNational(w), currentList(w).List.Number
+	number := currentNational(w)
+	list := currentList(w).List.Number
 	held := fmt.Sprintf("/v1/national-list?sequence=%d", number)
 	first := f.Send(apitest.Request{Path: "/v1/national-list"})
 	tag := first.Header().Get("ETag")

@@ -58,7 +58,8 @@ func ownPages(c *route.Call) error {
 func (h *sessionHandler) cookie(r *http.Request, kind, value string) *http.Cookie {
 	c := &http.Cookie{Name: "hutong-" + kind + "-" + string(h.province), Value: value, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode}
 	if access.HTTPS(r) {
-		c.Name, c.Secure = "__Host-"+c.Name, true
+		c.Name = "__Host-" + c.Name
+		c.Secure = true
 	}
 	if value == "" {
 		c.MaxAge = -1

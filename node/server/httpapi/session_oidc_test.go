@@ -30,8 +30,12 @@ func TestOneCauseDoesNotHideAnotherInTheLog(t *testing.T) {
 
 func TestCallbacksOfOneAddressCannotStarveSignIn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const flooder, person = "192.0.2.1:1", "192.0.2.2:1"
-		arrived, answer := make(chan string, 100), make(chan struct{})
+		const (
+			flooder = "192.0.2.1:1"
+			person  = "192.0.2.2:1"
+		)
+		arrived := make(chan string, 100)
+		answer := make(chan struct{})
 		defer close(answer)
 		callback := newSessionHandler(Config{Shared: new(route.Shared)}).inTurn(func(c *route.Call) error {
 			arrived <- c.R.RemoteAddr

@@ -21,7 +21,8 @@ var recorderProxy = access.Proxies{netip.MustParsePrefix("192.0.2.1/32")}
 
 func sessionFront(t *testing.T, w *apitest.World, proxies access.Proxies) *apitest.Front {
 	return w.FrontWith(t, func(c *apitest.Config) {
-		c.Sessions, c.Proxies = session.New(session.Config{Tokens: w.Tokens, Clock: time.Now}), proxies
+		c.Sessions = session.New(session.Config{Tokens: w.Tokens, Clock: time.Now})
+		c.Proxies = proxies
 	})
 }
 
@@ -55,7 +56,8 @@ func TestSessionCookie(t *testing.T) {
 	got := f.Send(apitest.Request{Method: "POST", Path: base + "session", Token: w.OwnToken})
 	var state api.SessionState
 	apitest.Read(t, got, &state)
-	cookie, id := got.Result().Cookies()[0], state.User.ID
+	cookie := got.Result().Cookies()[0]
+	id := state.User.ID
 	if !strings.HasPrefix(cookie.Name, "__Host-") || !cookie.Secure || !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode || cookie.MaxAge != 0 {
 		t.Errorf("cookie = %v, want __Host-, Secure, HttpOnly, SameSite=Strict and no lifetime", cookie)
 	}
@@ -90,7 +92,8 @@ func TestSessionCookie(t *testing.T) {
 
 func TestLimitsCountTheClientBehindAProxy(t *testing.T) {
 	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
-		c.Proxies, c.AddressFilter = recorderProxy, apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 1e-6, 1)
+		c.Proxies = recorderProxy
+		c.AddressFilter = apitest.AddressFilter(t, []string{"10.0.0.0/8"}, 1e-6, 1)
 	})
 	for _, c := range []struct {
 		client string
@@ -108,7 +111,11 @@ type proxyConn struct{ net.TCPConn }
 func (*proxyConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1)} }
 
 func TestTLSConnectionsOfAProxy(t *testing.T) {
-	c := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Proxies, c.Connections, c.PerAddress = recorderProxy, 3, 1 }).Connections()
+	c := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+		c.Proxies = recorderProxy
+		c.Connections = 3
+		c.PerAddress = 1
+	}).Connections()
 	for i := range 4 {
 		conn := new(proxyConn)
 		if got := c.Admit(conn); got != (i < 3) {

@@ -178,7 +178,11 @@ func TestStalledUpload(t *testing.T) {
 // TestSlowSendersYield fills the memory for files with uploads from many addresses at the lowest rate. An upload of ordinary size that
 // began before them survives, and the largest file gets through.
 func TestSlowSendersYield(t *testing.T) {
-	const senders, size = 19, 8<<20 - 1 // the buffer has one more byte
+	// the buffer has one more byte
+	const (
+		senders = 19
+		size    = 8<<20 - 1
+	)
 	withUploadServer(t, func(t *testing.T, s *uploadServer) {
 		var all sync.WaitGroup
 		all.Go(func() {

@@ -88,7 +88,8 @@ func (m *Manager) currentTables() *sm2sig.Tables {
 // openTables runs the self-test when the tables are first enabled. It returns nil if they never were, or if the test failed.
 func (m *Manager) openTables() *sm2sig.Tables {
 	m.mu.Lock()
-	tables, budget := m.tables, m.budget
+	tables := m.tables
+	budget := m.budget
 	m.mu.Unlock()
 	if m.tested || budget == 0 {
 		return tables
@@ -114,7 +115,8 @@ const loadPause = 200 * time.Millisecond
 func (m *Manager) Run(ctx context.Context) error {
 	var pause <-chan time.Time // while it runs, loaded keys wait
 	for {
-		changed, tables := m.registry.Changed(), m.openTables()
+		changed := m.registry.Changed()
+		tables := m.openTables()
 		var wake <-chan struct{} // nil without tables
 		if tables != nil {
 			m.follow(m.registry.View())
@@ -130,7 +132,8 @@ func (m *Manager) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-loaded:
-			m.lists, pause = nil, time.After(loadPause)
+			m.lists = nil
+			pause = time.After(loadPause)
 		case <-pause:
 			pause = nil
 		case <-changed:

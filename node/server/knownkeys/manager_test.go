@@ -99,7 +99,8 @@ func held(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Indexed {
 // use verifies n signatures under the key of an anchor.
 func use(t *testing.T, l *list.Indexed, id string, key *sm2sig.PrivateKey, n int) {
 	t.Helper()
-	a, rs := (&registry.Province{List: l}).Anchor(id), must(key.SignRaw([]byte("m")))
+	a := (&registry.Province{List: l}).Anchor(id)
+	rs := must(key.SignRaw([]byte("m")))
 	time.Sleep(loadPause) // of the bubble
 	synctest.Wait()
 	for range n {
@@ -135,7 +136,8 @@ func TestManagerFollowsTheLists(t *testing.T) {
 			}
 		}
 		check("no lists", 0, 0)
-		home, other := held(here, all[0], all[1]), held(they, all[2], all[3], all[4])
+		home := held(here, all[0], all[1])
+		other := held(they, all[2], all[3], all[4])
 		v := view(map[trust.Province]*list.Indexed{here: home, they: other})
 		v.Provinces[here].Entry = &national.Province{HeadKeys: []national.Key{{Key: keys(1)[0].Public()}}}
 		f.set(v)

@@ -81,9 +81,13 @@ func (s *Store) read(first *Snapshot) error {
 	if err != nil {
 		return err
 	}
-	first.Removals, s.created, s.unsaved = state.MergeRemovals(Stored(own.Removals), nil), s.now(), true
+	first.Removals = state.MergeRemovals(Stored(own.Removals), nil)
+	s.created = s.now()
+	s.unsaved = true
 	if d, err := s.verify(own.Envelope); err == nil { // otherwise there is no copy, or the settings key has been replaced
-		first.Document, s.created, s.kept = d, own.Created, true
+		first.Document = d
+		s.created = own.Created
+		s.kept = true
 	}
 	path := s.base.Path(config.SettingsFile)
 	raw, err := os.ReadFile(path)

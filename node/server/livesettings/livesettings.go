@@ -201,17 +201,26 @@ func (s *Store) reconfigure(next *Snapshot) {
 		return
 	}
 	cfg := *s.started
-	cfg.API.MachineTokensOnly, cfg.API.Allow, cfg.API.Rate = wanted.API.MachineTokensOnly, wanted.API.Allow, wanted.API.Rate
-	cfg.API.Followers, cfg.Services, cfg.Objections = wanted.API.Followers, wanted.Services, wanted.Objections
-	next.Config, next.Stamp.Restart = &cfg, cfg.Shared().Differences(wanted.Shared())
+	cfg.API.MachineTokensOnly = wanted.API.MachineTokensOnly
+	cfg.API.Allow = wanted.API.Allow
+	cfg.API.Rate = wanted.API.Rate
+	cfg.API.Followers = wanted.API.Followers
+	cfg.Services = wanted.Services
+	cfg.Objections = wanted.Objections
+	next.Config = &cfg
+	next.Stamp.Restart = cfg.Shared().Differences(wanted.Shared())
 }
 
 // apply completes next and puts it in force.
 func (s *Store) apply(next *Snapshot) {
-	d, a := next.Document, next.Config.API
+	d := next.Document
+	a := next.Config.API
 	next.Access = settings.Remaining(d.Access, APIRemovals(next.Removals))
-	next.Stamp.Number, next.Stamp.Digest, next.Stamp.Removals = d.Number, d.Digest, digestOfRemoved(d.Access, next.Access)
-	next.Since, next.Replaced = s.now(), make(chan struct{})
+	next.Stamp.Number = d.Number
+	next.Stamp.Digest = d.Digest
+	next.Stamp.Removals = digestOfRemoved(d.Access, next.Access)
+	next.Since = s.now()
+	next.Replaced = make(chan struct{})
 	s.Tokens.Set(access.Source{Number: d.Number, Digest: d.Digest, MachineTokensOnly: a.MachineTokensOnly}, next.Access)
 	_ = s.AddressFilter.Set(a.Allow, a.Rate.PerSecond, a.Rate.Burst) // package config has checked the ranges
 	close(s.current.Swap(next).Replaced)

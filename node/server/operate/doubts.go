@@ -74,7 +74,8 @@ func (w *doubtWatch) count(ctx context.Context) error {
 	}
 	var texts []string
 	for _, code := range tx.View.Codes() {
-		p, last := tx.View.Provinces[code], w.counts[code]
+		p := tx.View.Provinces[code]
+		last := w.counts[code]
 		if p.List == nil {
 			continue
 		}

@@ -20,16 +20,20 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 	var host *feature.Host
 	return feature.Feature{
 		Open: func(opened *feature.Host) error {
-			host, h.keys = opened, keyIDs(&opened.Keys)
-			cfg.Metrics, cfg.TLCP = promhttp.HandlerFor(host.Metrics, promhttp.HandlerOpts{}), host.APITLCP()
+			host = opened
+			h.keys = keyIDs(&opened.Keys)
+			cfg.Metrics = promhttp.HandlerFor(host.Metrics, promhttp.HandlerOpts{})
+			cfg.TLCP = host.APITLCP()
 			if r := host.Registry; r != nil {
-				cfg.Members, cfg.Health = membership{r.Cluster(), cfg.Records}, r
+				cfg.Members = membership{r.Cluster(), cfg.Records}
+				cfg.Health = r
 				cfg.Holidays = func(now trust.Time) []expiry.Deadline { return host.Settings.Config().HolidayDeadlines(now) }
 			}
 			return host.Metrics.Register(expiry.Collector(cfg.Deadlines))
 		},
 		Routes: func(s *route.Shared) []route.Route {
-			h.Shared, h.cfg = s, cfg
+			h.Shared = s
+			h.cfg = cfg
 			return h.Routes()
 		},
 		Run: func(ctx context.Context) error { return expiry.Watch(ctx, cfg.Deadlines, host.Now, host.Log) },
@@ -77,7 +81,8 @@ func (m membership) Nodes(ctx context.Context) ([]api.ClusterNode, error) {
 			Health:    api.HealthUnknown,
 		}
 		if s.Health != nil {
-			n.Health, n.HealthSince = api.HealthBad, trust.TimeOf(s.Health.Since)
+			n.Health = api.HealthBad
+			n.HealthSince = trust.TimeOf(s.Health.Since)
 			if s.Health.Healthy {
 				n.Health = api.HealthGood
 			}

@@ -26,7 +26,9 @@ type ProvinceSync struct {
 }
 
 func (h *Handler) federation(c *route.Call) error {
-	v, now, sync := h.Source.View(), h.Now(), h.syncStates()
+	v := h.Source.View()
+	now := h.Now()
+	sync := h.syncStates()
 	state := api.FederationState{
 		Province:  h.Province,
 		Reads:     cmp.Or(v.Reads, national.NewestFormat),
@@ -78,14 +80,18 @@ func (h *Handler) federationProvince(v *registry.View, p *registry.Province, syn
 		LastErrorAt:   sync.LastErrorAt,
 	}
 	if operator {
-		f.Source, f.LastPush, f.LastPushError, f.Peers = sync.Source, sync.LastPush, sync.LastPushError, sync.Peers
+		f.Source = sync.Source
+		f.LastPush = sync.LastPush
+		f.LastPushError = sync.LastPushError
+		f.Peers = sync.Peers
 	}
 	return f
 }
 
 // FormatVersions returns the format version of each province of v; see api.FederationProvince.
 func (h *Handler) FormatVersions(v *registry.View) map[trust.Province]uint64 {
-	all, sync := map[trust.Province]uint64{}, h.syncStates()
+	all := map[trust.Province]uint64{}
+	sync := h.syncStates()
 	for code, p := range v.Provinces {
 		if p.Entry != nil {
 			all[code] = h.formatVersion(v, p, sync[code].Peers)

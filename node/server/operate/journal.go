@@ -55,7 +55,8 @@ func (j *backupWriter) WriteBackup(w io.Writer) (backup.Label, error) {
 	label, err := j.write(progress{w, j})
 	j.mu.Lock()
 	if err == nil {
-		j.state.Last, j.state.Bytes = j.now(), j.state.Sending
+		j.state.Last = j.now()
+		j.state.Bytes = j.state.Sending
 	}
 	j.state.Sending = 0
 	j.mu.Unlock()

@@ -59,7 +59,8 @@ func (h *history) sample() {
 	defer h.mu.Unlock()
 	r := h.read()
 	h.samples = append(h.samples, r.since(h.last))
-	h.samples, h.last = h.samples[max(0, len(h.samples)-keptSamples):], r
+	h.samples = h.samples[max(0, len(h.samples)-keptSamples):]
+	h.last = r
 }
 
 // Samples returns the samples, oldest first. The last one covers the unfinished interval.

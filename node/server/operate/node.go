@@ -62,10 +62,12 @@ func (h *Handler) state(c *route.Call) error {
 		state.Loss = &api.LossPeriod{Since: min(l.Since, l.UnpublishedSince), Until: l.Finished}
 	}
 	if h.cfg.Mirror != nil {
-		state.Kind, state.Mirror = api.KindMirror, new(h.cfg.Mirror.State())
+		state.Kind = api.KindMirror
+		state.Mirror = new(h.cfg.Mirror.State())
 	}
 	if h.cfg.Health != nil {
-		state.Excluded, state.Missing = h.cfg.Health.Health().Against, h.missing(c.R.Context())
+		state.Excluded = h.cfg.Health.Health().Against
+		state.Missing = h.missing(c.R.Context())
 	}
 	if h.cfg.Peers != nil {
 		state.Connected = h.cfg.Peers.Connected()
@@ -125,7 +127,9 @@ func (h *Handler) provinceStates(v *registry.View) []api.ProvinceState {
 		}
 		state := provinceState(v, p, now)
 		state.Overdue = overdueOf(v, p)
-		state.Source, state.LastError, state.CatchUp = sync[code].Source, sync[code].LastError, sync[code].CatchUp
+		state.Source = sync[code].Source
+		state.LastError = sync[code].LastError
+		state.CatchUp = sync[code].CatchUp
 		states = append(states, state)
 	}
 	return states
@@ -195,21 +199,27 @@ func provinceState(v *registry.View, p *registry.Province, now trust.Time) api.P
 		Log:       route.LogState(p),
 	}
 	if !state.Admitted() {
-		state.StatusSince, state.StatusReason, state.Compromised = p.Entry.Since, p.Entry.Reason, p.Entry.InCompromisedEpoch()
+		state.StatusSince = p.Entry.Since
+		state.StatusReason = p.Entry.Reason
+		state.Compromised = p.Entry.InCompromisedEpoch()
 	}
 	if age.Freshness != registry.Fresh {
 		state.Oldest = age.Part.String()
 	}
 	if h := p.Head; h != nil {
-		state.Sequence, state.Issued = h.Head.Sequence, h.Head.Issued
+		state.Sequence = h.Head.Sequence
+		state.Issued = h.Head.Issued
 		state.AgeSeconds = max(0, int64(now-h.Head.Issued))
 	}
 	if l := p.List; l != nil {
-		state.List, state.ListDigest, state.Anchors = l.Number, l.Digest, int(l.Counting)
+		state.List = l.Number
+		state.ListDigest = l.Digest
+		state.Anchors = int(l.Counting)
 		state.Refused = refusedOf(v, p, now)
 	}
 	state.NationalList, state.Holds = v.CompareNationalList(p)
-	state.Diverged, state.Shrunk = p.Diverged, p.Shrunk
+	state.Diverged = p.Diverged
+	state.Shrunk = p.Shrunk
 	if p.Equivocation != nil {
 		state.Evidence = p.Equivocation.Why
 	}

@@ -155,7 +155,8 @@ func (h *Handler) nodeChecks(v *registry.View) []check {
 
 // handshakeCheck fails while the API's TLCP keys are in a key server that does not work.
 func (h *Handler) handshakeCheck() check {
-	c, id := check{name: "tlcp"}, h.cfg.TLCP.Identity()
+	c := check{name: "tlcp"}
+	id := h.cfg.TLCP.Identity()
 	if h.cfg.KeyServerWarning != nil && h.cfg.KeyServerWarning() == KeyServerWarning && (id.SignKey.Remote() != nil || id.EncryptKey.Remote() != nil) {
 		c.failure = "no client can connect while the TLCP keys are unavailable"
 	}

@@ -68,7 +68,8 @@ func (r *Reporter) Feature(cfg ReporterConfig) feature.Feature {
 
 func (r *Reporter) open(h *feature.Host) error {
 	f := promauto.With(h.Metrics)
-	r.host, r.history = h, newHistory(h.Metrics, h.Clock)
+	r.host = h
+	r.history = newHistory(h.Metrics, h.Clock)
 	r.backupWriter = openJournal(filepath.Join(h.Config.DataDir, "last-backup.json"), r.writeBackup, h.Now, h.Log)
 	r.doubts = newDoubtWatch(h.Source, f, h.Log)
 	r.publications = f.NewHistogram(prometheus.HistogramOpts{
@@ -106,7 +107,8 @@ func (r *Reporter) DoubtWarnings() []string { return r.doubts.warnings() }
 // Reports asks all members at once. The own report is the first, and the others keep the order of the members.
 func (r *Reporter) Reports(ctx context.Context) Reports {
 	all := Reports{Now: r.host.Now(), Nodes: []Report{r.report()}, Missing: []string{}}
-	ids, responses := r.host.Members.Others(), map[string][]byte{}
+	ids := r.host.Members.Others()
+	responses := map[string][]byte{}
 	feature.AskAll(ctx, r.host.Members, callNodeReport, true, func(id string, response []byte, err error) {
 		if err == nil {
 			responses[id] = response

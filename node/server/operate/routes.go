@@ -63,7 +63,8 @@ func New(s *route.Shared, cfg Config) *Handler { return &Handler{Shared: s, cfg:
 
 // Routes returns the routes of h.
 func (h *Handler) Routes() []route.Route {
-	noCluster, noLinks := h.cfg.Members == nil, h.cfg.Backups == nil || h.cfg.Operations == nil
+	noCluster := h.cfg.Members == nil
+	noLinks := h.cfg.Backups == nil || h.cfg.Operations == nil
 	return route.WithNote(noteBody, []route.Route{
 		{
 			Pattern: "GET /v1/trust-lists",

@@ -41,7 +41,9 @@ type AuditEntry struct {
 // Identify names the caller, unless p is zero.
 func (t *AuditEntry) Identify(p access.Principal) {
 	if t != nil && p.Name != "" {
-		t.entry.Who, t.entry.Role, t.entry.Office = p.Name, cmp.Or(p.Role, access.RoleAuthority), p.Requester()
+		t.entry.Who = p.Name
+		t.entry.Role = cmp.Or(p.Role, access.RoleAuthority)
+		t.entry.Office = p.Requester()
 	}
 }
 
@@ -78,7 +80,8 @@ func (t *AuditEntry) conclude(status int) {
 	}
 	t.concluded = true
 	e := t.entry
-	e.Outcome, e.Refused = cmp.Or(e.Outcome, strconv.Itoa(status)), e.Refused || (status >= 400 && status < 500)
+	e.Outcome = cmp.Or(e.Outcome, strconv.Itoa(status))
+	e.Refused = e.Refused || (status >= 400 && status < 500)
 	succeeded := status < 400 && !e.Refused
 	switch {
 	case t.class == AuditNone && status != http.StatusUnauthorized && status != http.StatusForbidden:

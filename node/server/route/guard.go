@@ -64,7 +64,8 @@ func (g *Guard) record(c *Call, rt *Route) {
 	for _, name := range []string{"id", "province", "number", "position"} {
 		t.Note(name, c.R.PathValue(name))
 	}
-	c.W, c.Audit = t, t
+	c.W = t
+	c.Audit = t
 	status := http.StatusInternalServerError
 	defer func() { t.conclude(status) }()
 	g.serve(c, rt)
@@ -108,7 +109,8 @@ func run(c *Call, rt *Route) error {
 // Pass passes a call on to a route whose Match accepts it. The policy and the audit class of rt apply.
 func (g *Guard) Pass(c *Call, rt *Route) error {
 	if c.Audit != nil {
-		c.Audit.class, c.Audit.entry.Action = rt.Audit, rt.Pattern
+		c.Audit.class = rt.Audit
+		c.Audit.entry.Action = rt.Pattern
 	}
 	return run(c, rt)
 }

@@ -64,7 +64,8 @@ func (t *AuditEntry) SetRefused(refused bool) {
 // IdentifyClient names a caller that the handler has authenticated itself.
 func (t *AuditEntry) IdentifyClient(name, office string) {
 	if t != nil {
-		t.entry.Who, t.entry.Office = name, office
+		t.entry.Who = name
+		t.entry.Office = office
 	}
 }
 
@@ -92,7 +93,8 @@ func (t *AuditEntry) Judged(c *credential.Credential, v *verdict.Verdict) {
 		return
 	}
 	own := AuditEntry{entry: t.entry}
-	own.entry.Outcome, own.entry.About = string(v.Result), nil
+	own.entry.Outcome = string(v.Result)
+	own.entry.About = nil
 	subject := v.Subject
 	if c != nil {
 		own.Note("identifier", c.Identifier)

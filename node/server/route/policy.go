@@ -49,13 +49,15 @@ func (c *Call) AccessCheck() func() error {
 	if was.Name == "" {
 		return func() error { return nil }
 	}
-	find, key := c.tokens.Principal, BearerToken(c.R)
+	find := c.tokens.Principal
+	key := BearerToken(c.R)
 	// The ticket that stands for a certificate may expire during a long download.
 	entries, ok := c.tokens.(interface {
 		ByDigest(string) (access.Principal, error)
 	})
 	if ok && was.Digest != "" {
-		find, key = entries.ByDigest, was.Digest
+		find = entries.ByDigest
+		key = was.Digest
 	}
 	return func() error {
 		p, err := find(key)

@@ -149,7 +149,8 @@ func (b *BodyQuota) victims(from netip.Prefix, n int) (victims []*Claim, enough 
 		return nil, true
 	}
 	for _, c := range slices.SortedFunc(maps.Keys(b.moving), func(x, y *Claim) int { return b.shares[y.from] - b.shares[x.from] }) {
-		share, slow := b.shares[c.from], time.Since(b.moving[c].begun) > ReadTimeout
+		share := b.shares[c.from]
+		slow := time.Since(b.moving[c].begun) > ReadTimeout
 		if c.from != from && (share > b.shares[from]+n || (slow && share > ordinaryShare)) {
 			victims = append(victims, c)
 			if lacking -= c.used; lacking <= 0 {
@@ -182,11 +183,13 @@ func (c *Claim) read(w http.ResponseWriter, r *http.Request, limit int64) (body 
 	if r.ContentLength >= 0 {
 		limit = min(limit, r.ContentLength) // net/http never delivers more
 	}
-	in, control := http.MaxBytesReader(w, r.Body, limit), http.NewResponseController(w)
+	in := http.MaxBytesReader(w, r.Body, limit)
+	control := http.NewResponseController(w)
 	upload := transfer{control.SetReadDeadline, time.Now()}
 	defer func() {
 		if c.endTransfer() {
-			body, err = nil, errEvicted
+			body = nil
+			err = errEvicted
 		}
 	}()
 	for earned := 0; ; {

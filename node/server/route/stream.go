@@ -86,7 +86,8 @@ func (d *Duplex) Read(b []byte) (int, error) {
 	}
 	n, err := d.body.Read(b)
 	if last := bytes.LastIndexByte(b[:n], '\n'); last >= 0 {
-		d.midLine, d.spent = last < n-1, 0
+		d.midLine = last < n-1
+		d.spent = 0
 	} else {
 		d.midLine = d.midLine || n > 0
 		d.spent += time.Since(begin)

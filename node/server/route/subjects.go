@@ -122,7 +122,8 @@ func (r *Resolver) File(kind statuslog.Kind, signedRange trust.Digest) (trust.Su
 
 // EventSubject returns the subject that an event names in one of five ways. names may be nil if it has neither an identifier nor a file.
 func EventSubject(in *api.Event, kind statuslog.Kind, names Names) (s trust.Subject, err error) {
-	file, other := in.File != (trust.Digest{}), in.Seal != nil || in.Handle != "" || in.Identifier != ""
+	file := in.File != (trust.Digest{})
+	other := in.Seal != nil || in.Handle != "" || in.Identifier != ""
 	switch {
 	case file && kind.OfFile() && in.Subject == nil && !other:
 		return names.File(kind, in.File)

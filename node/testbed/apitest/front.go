@@ -79,7 +79,9 @@ func (f *Front) build(cfg Config) {
 		cfg.Verifying.Health = cfg.Operate.Health
 	}
 	s := route.NewShared(cfg.sharedConfig)
-	f.Shared, f.Verifying, f.Issuing = s, verify.New(s, cfg.Verifying), issuing.New(s, cfg.Issuing)
+	f.Shared = s
+	f.Verifying = verify.New(s, cfg.Verifying)
+	f.Issuing = issuing.New(s, cfg.Issuing)
 	cfg.Shared = s
 	cfg.Routes = slices.Concat(f.Verifying.Routes(), f.Issuing.Routes(), lists.New(s, cfg.Lists).Routes(), operate.New(s, cfg.Operate).Routes())
 	if cfg.More != nil {
@@ -90,7 +92,8 @@ func (f *Front) build(cfg Config) {
 
 // ServerOf returns a server for p, for tests that need no World.
 func ServerOf(p *sample.Province, tokens *access.Tokens) *httpapi.Server {
-	f, cfg := new(Front), configOf(p, tokens, slog.New(slog.DiscardHandler))
+	f := new(Front)
+	cfg := configOf(p, tokens, slog.New(slog.DiscardHandler))
 	f.build(cfg)
 	return f.Server
 }

@@ -70,7 +70,8 @@ func (b *bidi) read() {
 
 // call sends a command and decodes its answer into result, which may be nil.
 func (b *bidi) call(ctx context.Context, method string, params object, result any) error {
-	id, answer := b.lastID.Add(1), make(chan bidiMessage, 1)
+	id := b.lastID.Add(1)
+	answer := make(chan bidiMessage, 1)
 	b.waiting.Store(id, answer)
 	defer b.waiting.Delete(id)
 	text, err := json.Marshal(object{"id": id, "method": method, "params": params})

@@ -201,9 +201,12 @@ func (w *firefoxWindow) intercept(pattern string, status int, body string) (star
 	wanted := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\*`, ".*") + "$")
 	text := func(value string) object { return object{"type": "string", "value": value} }
 	w.blocked.Store(new(func(e bidiEvent) {
-		method, params := "network.continueRequest", object{"request": e.Request.Request}
+		method := "network.continueRequest"
+		params := object{"request": e.Request.Request}
 		if wanted.MatchString(e.Request.URL) {
-			method, params["statusCode"], params["body"] = "network.provideResponse", status, text(body)
+			method = "network.provideResponse"
+			params["statusCode"] = status
+			params["body"] = text(body)
 			params["headers"] = []object{{"name": "Content-Type", "value": text("application/json")}}
 		}
 		_ = w.call(context.Background(), method, params, nil) // the page may have dropped the request

@@ -63,7 +63,8 @@ func (p *Page) addFault(fault string) {
 func (p *Page) takeFaults() (faults []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	faults, p.faults = p.faults, nil
+	faults = p.faults
+	p.faults = nil
 	return faults
 }
 

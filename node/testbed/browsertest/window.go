@@ -79,11 +79,15 @@ func startProcess(cmd *exec.Cmd, dir string) (address string, stop func(), err e
 		return "", nil, err
 	}
 	defer log.Close()
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		return "", nil, err
 	}
-	stop = func() { _, _ = cmd.Process.Kill(), cmd.Wait() }
+	stop = func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), *waitTimeout)
 	defer cancel()
 	var output []byte

@@ -84,7 +84,8 @@ func (h *KeyServer) Restart() {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- s.Serve(ctx, l) }()
-	h.Server, h.stop = s, func() error {
+	h.Server = s
+	h.stop = func() error {
 		cancel()
 		return errors.Join(<-done, s.Close())
 	}

@@ -83,7 +83,8 @@ func (n *Node) Load() error {
 	if err != nil {
 		return err
 	}
-	n.Config, n.Name = *cfg, cfg.Node
+	n.Config = *cfg
+	n.Name = cfg.Node
 	return n.connect()
 }
 
@@ -169,7 +170,9 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 	if err := cfg.Tune(n.Config.Tuning()); err != nil {
 		return nil, err
 	}
-	cfg.Reads, cfg.Keys.Passphrase, cfg.Source.Pin = n.Reads, n.Config.Keys.Passphrase, n.Pin
+	cfg.Reads = n.Reads
+	cfg.Keys.Passphrase = n.Config.Keys.Passphrase
+	cfg.Source.Pin = n.Pin
 	env := node.Environment{Clock: n.Clock, KeyRounds: n.KeyRounds}
 	if n.Host != nil {
 		env.Network = n.Host
@@ -185,7 +188,8 @@ func (n *Node) open(r *run) (wait func() error, err error) {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	r.stop, r.grace = cancel, 30*time.Second
+	r.stop = cancel
+	r.grace = 30 * time.Second
 	return func() error { return opened.Run(ctx) }, nil
 }
 
@@ -199,13 +203,17 @@ func (n *Node) spawn(r *run) (wait func() error, err error) {
 	if n.Args != nil {
 		cmd = exec.Command(n.Binary, n.Args...)
 	}
-	cmd.Env, cmd.SysProcAttr = append(os.Environ(), n.Env...), childAttributes()
+	cmd.Env = append(os.Environ(), n.Env...)
+	cmd.SysProcAttr = childAttributes()
 	cmd.Env = append(cmd.Env, signedfile.PinVariable+"="+n.Pin, config.TuningVariable+"="+n.Config.Tuning())
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(n.input), log, log
+	cmd.Stdin = strings.NewReader(n.input)
+	cmd.Stdout = log
+	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	r.process, r.grace = cmd.Process, 15*time.Second
+	r.process = cmd.Process
+	r.grace = 15 * time.Second
 	r.stop = func() { _ = askToStop(cmd.Process) } // it may have exited already
 	return cmd.Wait, nil
 }

@@ -53,13 +53,16 @@ func (s *Settings) sign(n *Node, anew bool) (_ []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-		d.Province, d.Cluster, d.Shared = n.Config.Code(), n.Config.Cluster.ID, string(shared)
+		d.Province = n.Config.Code()
+		d.Cluster = n.Config.Cluster.ID
+		d.Shared = string(shared)
 		if !slices.Contains(s.nodes, n) {
 			s.nodes = append(s.nodes, n)
 		}
 	}
 	if anew || s.raw == nil || d.Shared != s.last.Shared || d.Cluster != s.last.Cluster || !slices.EqualFunc(d.Access, s.last.Access, access.Principal.Equal) {
-		d.Number, d.Issued = d.Number+1, trust.TimeOf(time.Now())
+		d.Number = d.Number + 1
+		d.Issued = trust.TimeOf(time.Now())
 		if n.Clock != nil {
 			d.Issued = trust.TimeOf(n.Clock())
 		}

@@ -41,7 +41,8 @@ func (c *conn) Read(b []byte) (int, error) {
 		p.mu.Lock()
 		n := copy(b, p.data)
 		p.data = p.data[n:]
-		closed, deadline := p.closed, p.deadline
+		closed := p.closed
+		deadline := p.deadline
 		p.mu.Unlock()
 		var late <-chan time.Time
 		switch {
@@ -66,14 +67,18 @@ func (c *conn) Write(b []byte) (n int, err error) {
 		if c.out.closed {
 			err = &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE}
 		} else {
-			n, c.out.data = len(b), append(c.out.data, b...)
+			n = len(b)
+			c.out.data = append(c.out.data, b...)
 		}
 	})
 	return n, err
 }
 
 func (c *conn) Close() error {
-	c.in.change(func() { c.in.closed, c.in.data = true, nil })
+	c.in.change(func() {
+		c.in.closed = true
+		c.in.data = nil
+	})
 	c.out.close()
 	c.from.Network.mu.Lock()
 	defer c.from.Network.mu.Unlock()

@@ -133,7 +133,8 @@ func (h *Host) Dial(_ context.Context, address string) (net.Conn, error) {
 	}
 	n.dials++
 	local := &net.TCPAddr{IP: at.Addr().AsSlice(), Port: 32768 + n.dials%32768}
-	there, back := &pipe{wake: make(chan struct{}, 1)}, &pipe{wake: make(chan struct{}, 1)}
+	there := &pipe{wake: make(chan struct{}, 1)}
+	back := &pipe{wake: make(chan struct{}, 1)}
 	c := &conn{from: h, to: l.host, in: back, out: there, local: local, remote: l.Addr()}
 	n.conns[c] = true
 	l.queue <- &conn{from: l.host, to: h, in: there, out: back, local: l.Addr(), remote: local}

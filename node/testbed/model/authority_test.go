@@ -136,7 +136,9 @@ func (w *world) correction() bool {
 		return false
 	}
 	wrong := pick(w, "event", where(d.licence.events, final))
-	d.fact.Status, d.fact.Corrects, d.target = pick(w, "status", []string{"valid", "valid", "suspended"}), wrong.fact, &wrong.position
+	d.fact.Status = pick(w, "status", []string{"valid", "valid", "suspended"})
+	d.fact.Corrects = wrong.fact
+	d.target = &wrong.position
 	w.submit(d)
 	return true
 }
@@ -170,14 +172,17 @@ func (d *draft) event(reason string) statuslog.Event {
 	}
 	switch l := d.licence; {
 	case d.name["seal"] != nil:
-		e.Kind, e.Subject = statuslog.KindSeal, statuslog.SealSubject(sealID, d.name["seal"].(object)["name"].(string))
+		e.Kind = statuslog.KindSeal
+		e.Subject = statuslog.SealSubject(sealID, d.name["seal"].(object)["name"].(string))
 	case d.name["file"] != nil:
-		e.Kind, e.Subject = statuslog.KindFile, d.by.home.subjectKeys[0].File(d.name["file"].(trust.Digest))
+		e.Kind = statuslog.KindFile
+		e.Subject = d.by.home.subjectKeys[0].File(d.name["file"].(trust.Digest))
 		if d.fact.Kind == model.Affirmation {
 			e.Kind = statuslog.KindAffirmation
 		}
 	case l == nil:
-		e.Kind, e.Subject = statuslog.KindCertificate, d.name["subject"].(trust.Subject)
+		e.Kind = statuslog.KindCertificate
+		e.Subject = d.name["subject"].(trust.Subject)
 	case d.name["identifier"] != nil:
 		e.Subject = l.home().subjectKeys[0].Subject(l.identifier) // the oldest key, because the type has codes
 	default:
@@ -188,7 +193,9 @@ func (d *draft) event(reason string) statuslog.Event {
 
 // submit sends an event to some node of its province, and tells the model what became of it.
 func (w *world) submit(d *draft) {
-	a, n, f := d.by, pick(w, "node", running(d.by.home.nodes)), w.truth.State(d.fact)
+	a := d.by
+	n := pick(w, "node", running(d.by.home.nodes))
+	f := w.truth.State(d.fact)
 	w.notef("%s states: %s, as %v", a.ID, describe(f), d.name)
 	q := request{route: "POST /v1/status-batches", token: a.Token, body: d.json(label(f))}
 	wait := w.chance("wait", 60)
@@ -196,7 +203,8 @@ func (w *world) submit(d *draft) {
 		q.route += "?wait=published"
 	}
 	if !a.Operated {
-		q.mediaType, q.body = "application/cose", a.NextBatch(d.event(label(f)))
+		q.mediaType = "application/cose"
+		q.body = a.NextBatch(d.event(label(f)))
 	}
 	var receipt api.Receipt
 	r := w.write(n, q, &receipt)
@@ -364,11 +372,13 @@ func (w *world) crl() bool {
 		reason := pick(w, "reason", []certs.Reason{certs.KeyCompromise, certs.CessationOfOperation, certs.CertificateHold, certs.CertificateHold})
 		entries = append(entries, certs.RevokedEntry{SerialDER: a.certificate.SerialDER, Reason: reason, Revoked: now() - trust.Time(w.number("hours ago", 2)*hour)})
 	case entries[i].Reason == certs.CertificateHold:
-		entries[i].Reason, entries[i].Revoked = certs.RemoveFromCRL, now()
+		entries[i].Reason = certs.RemoveFromCRL
+		entries[i].Revoked = now()
 	}
 	w.affected = p
 	p.crl = certs.CRLTemplate{Number: big.NewInt(int64(now())), ThisUpdate: now(), NextUpdate: now() + year, Entries: entries}
-	published, delta := p.crl, w.chance("a delta CRL", 30)
+	published := p.crl
+	delta := w.chance("a delta CRL", 30)
 	published.Entries = where(entries, func(e certs.RevokedEntry) bool { return e.Reason != certs.RemoveFromCRL })
 	if delta { // it has only this certificate, and its removeFromCRL states nothing
 		same := func(e certs.RevokedEntry) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) }

@@ -20,7 +20,8 @@ import (
 func (w *world) listAnchor(of *authority, since trust.Time, ca *trusttest.CA) *anchor {
 	p := of.home
 	a := newAnchor(fmt.Sprintf("%s.%d", of.ID, len(w.history)), of, ca)
-	p.anchors, p.NewAnchors = append(p.anchors, a), []list.Anchor{w.entryOf(a, since)}
+	p.anchors = append(p.anchors, a)
+	p.NewAnchors = []list.Anchor{w.entryOf(a, since)}
 	w.notef("%s is granted since %s", a.id, since)
 	w.publishList(p, func(*list.List) {})
 	return a
@@ -39,7 +40,8 @@ func entryIn(l *list.List, id string) *list.Anchor {
 // setStanding gives the entry of a a new status from now on.
 func (w *world) setStanding(a *anchor, e *list.Anchor, status list.Status) {
 	e.History = append(slices.Clone(e.History), list.Period{Status: e.Status, Since: e.Since})
-	e.Status, e.Since = status, max(now(), e.Since+1)
+	e.Status = status
+	e.Since = max(now(), e.Since+1)
 	w.notef("%s", describe(w.state(a.authority.home, model.Standing, a.id, string(status), e.Since)))
 }
 
@@ -50,7 +52,8 @@ func (w *world) anchorStanding() bool {
 		return false
 	}
 	w.publishList(a.authority.home, func(l *list.List) {
-		e, next := entryIn(l, a.id), list.Granted
+		e := entryIn(l, a.id)
+		next := list.Granted
 		if e.Status == list.Granted {
 			next = pick(w, "status", []list.Status{list.Suspended, list.Suspended, list.Withdrawn})
 		}
@@ -69,10 +72,13 @@ func (w *world) nextPosition(p *province) uint64 {
 // grant has the coordinator take away or give back a type that one authority claims. Without it, the authority's anchors are refused.
 func (w *world) grant() bool {
 	p := w.someProvince()
-	types, status := []string{"*"}, "granted"
+	types := []string{"*"}
+	status := "granted"
 	refused := slices.IndexFunc(p.authorities, func(a *authority) bool { return !w.entry(p).MayGrant(a.ownType) })
 	if refused < 0 {
-		refused, types, status = max(w.number("authority", 4)-1, 0), []string{licenceType}, "refused"
+		refused = max(w.number("authority", 4)-1, 0)
+		types = []string{licenceType}
+		status = "refused"
 		for _, a := range slices.Delete(slices.Clone(p.authorities), refused, refused+1) {
 			types = append(types, a.ownType)
 		}
@@ -93,7 +99,8 @@ func (w *world) setMembership(p *province, status national.Status, change func(*
 	time.Sleep(time.Second) // periods differ in their dates
 	w.signNational(p, func(e *national.Province) {
 		e.History = append(slices.Clone(e.History), national.Period{Status: e.Status, Since: e.Since})
-		e.Status, e.Since = status, now()
+		e.Status = status
+		e.Since = now()
 		change(e)
 	})
 	w.notef("%s", describe(w.state(p, model.Membership, p.name(), string(status), now())))
@@ -110,9 +117,11 @@ func (w *world) outcast() *province {
 
 // membership suspends a province, or admits the suspended one again.
 func (w *world) membership() bool {
-	p, next := w.outcast(), national.Admitted
+	p := w.outcast()
+	next := national.Admitted
 	if p == nil {
-		p, next = w.someProvince(), national.Suspended
+		p = w.someProvince()
+		next = national.Suspended
 	}
 	if w.entry(p).Status == national.Withdrawn {
 		return false
@@ -197,13 +206,21 @@ func (w *world) beginEpoch(p *province, from checkpoint) {
 
 // signEpoch signs the lists of a new epoch.
 func (w *world) signEpoch(p *province, from national.LogState) {
-	p.oldEpoch, p.inCeremony = true, true
-	w.signNational(p, func(e *national.Province) { e.Epoch, e.LogState = e.Epoch+1, &from })
+	p.oldEpoch = true
+	p.inCeremony = true
+	w.signNational(p, func(e *national.Province) {
+		e.Epoch = e.Epoch + 1
+		e.LogState = &from
+	})
 	w.notef("%s begins epoch %d from %d leaves", p.Code, w.entry(p).Epoch, from.Size)
 	w.signFirstList(p)
 }
 
 // signFirstList signs the first trust list of the province's new epoch.
 func (w *world) signFirstList(p *province) {
-	p.signList(func(l *list.List) { l.Epoch, l.Number, l.Previous = w.entry(p).Epoch, 1, trust.Digest{} })
+	p.signList(func(l *list.List) {
+		l.Epoch = w.entry(p).Epoch
+		l.Number = 1
+		l.Previous = trust.Digest{}
+	})
 }

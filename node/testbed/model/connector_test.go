@@ -48,7 +48,8 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 		if l.truth.File {
 			r.Fields[rows.Content] = string(l.forms[0].data)
 		} else {
-			r.Fields[rows.Identifier], r.Fields[rows.Handle] = l.identifier, l.handleText()
+			r.Fields[rows.Identifier] = l.identifier
+			r.Fields[rows.Handle] = l.handleText()
 		}
 		r.Fields[rows.LocalNumber] = l.localNumber
 		if l.file != nil {
@@ -60,7 +61,8 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 		if row.Effective != 0 {
 			r.Fields[rows.Effective] = time.Unix(row.Effective, 0).Format(time.RFC3339)
 		}
-		r.Fields[rows.Status], r.Fields[rows.Changed] = row.Status, time.Unix(row.Changed, 0).Format(time.RFC3339)
+		r.Fields[rows.Status] = row.Status
+		r.Fields[rows.Changed] = time.Unix(row.Changed, 0).Format(time.RFC3339)
 		if err := each(&r); err != nil {
 			return rows.Result{}, err
 		}
@@ -117,7 +119,8 @@ func (w *world) changeTable(l *licence) {
 	if a.table == nil {
 		a.table = &table{rows: map[*licence]model.Row{}, seen: map[*licence]bool{}, read: map[*licence][]model.Row{}, causes: map[*model.Fact]int64{}}
 	}
-	t, dir := a.table, filepath.Join(a.home.dir, "sync-"+a.ID)
+	t := a.table
+	dir := filepath.Join(a.home.dir, "sync-"+a.ID)
 	write := func(word string) {
 		if t.rows[l].Status == "valid" {
 			t.backup = maps.Clone(t.rows)
@@ -169,7 +172,8 @@ func (w *world) changeTable(l *licence) {
 }
 
 func (w *world) pass(a *authority, dir string) {
-	n, t := pick(w, "node", running(a.home.nodes)), a.table
+	n := pick(w, "node", running(a.home.nodes))
+	t := a.table
 	node := must(client.New("http://"+n.cfg.API.Listen, client.Config{HTTP: &http.Client{Transport: tap{w, a, n}}}))
 	c := must(connector.Open(connector.Config{Node: node, Token: a.Token, Source: t, Dir: dir, Log: w.log}))
 	defer func() { check(c.Close()) }()
@@ -256,18 +260,23 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 		f := model.Fact{Kind: model.Event, Province: l.home().name(), About: l.truth.Licence, Status: e.Status, Since: int64(*e.Effective), Expires: int64(e.Expires)}
 		about := l
 		if e.Kind == "affirmation" {
-			f.Kind, f.Links, about = model.Affirmation, l.shows != nil, nil
+			f.Kind = model.Affirmation
+			f.Links = l.shows != nil
+			about = nil
 		}
 		t.notef("the connector states: %s", describe(&f))
-		row, causes := t.by.table.rowOf(l, f.Status), t.by.table.causes
+		row := t.by.table.rowOf(l, f.Status)
+		causes := t.by.table.causes
 		wrong = errors.Join(wrong, t.truth.FromTable(f, row, causes))
 		l.drafts++
-		licences, facts = append(licences, about), append(facts, t.truth.State(f))
+		licences = append(licences, about)
+		facts = append(facts, t.truth.State(f))
 		causes[facts[len(facts)-1]] = 0
 		if row.Status != "valid" { // a deleted row has no time
 			causes[facts[len(facts)-1]] = row.Changed
 		}
-		e.Reason, indexes = label(facts[len(facts)-1]), append(indexes, uint32(i))
+		e.Reason = label(facts[len(facts)-1])
+		indexes = append(indexes, uint32(i))
 	}
 	var receipt api.Receipt
 	answer := t.write(t.node, request{route: "POST /v1/status-batches", token: t.by.Token, body: in}, &receipt)
@@ -297,7 +306,8 @@ func (t tap) readList(r *http.Request) (*http.Response, error) {
 	if err = errors.Join(err, response.Body.Close()); err != nil {
 		return nil, err
 	}
-	t.by.table.anchors, response.Body = must(list.Read(raw)).Anchors, io.NopCloser(bytes.NewReader(raw))
+	t.by.table.anchors = must(list.Read(raw)).Anchors
+	response.Body = io.NopCloser(bytes.NewReader(raw))
 	return response, nil
 }
 
@@ -319,7 +329,8 @@ func askOwnBatches(v *visit) {
 			return slices.Contains(subjects, e.Subject) && (e.Kind == statuslog.KindAffirmation) == affirmations
 		}), now())
 	}
-	subjects, status := v.subjects(v.licence.home().subjectKeys), ""
+	subjects := v.subjects(v.licence.home().subjectKeys)
+	status := ""
 	states := []statuslog.State{fold(false, subjects...)}
 	if linked := fold(true, subjects...).Licence; linked != nil {
 		licence := fold(false, *linked)

@@ -65,7 +65,8 @@ func (w *world) loseRevocation(history func(w *world, p *province, revoke func()
 	history(w, p, func() {
 		d := &draft{by: l.authority(), licence: l, name: l.name(false)}
 		f := w.truth.State(model.Fact{Kind: model.Event, Province: p.name(), About: l.truth.Licence, Status: "revoked", Since: int64(now())})
-		d.fact, w.calm = *f, false
+		d.fact = *f
+		w.calm = false
 		q := request{route: "POST /v1/status-batches", token: d.by.Token, body: d.json(label(f))}
 		r := w.write(p.nodes[0], q, nil)
 		if r.problem.Code == "approval-required" {

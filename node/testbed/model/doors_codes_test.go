@@ -30,7 +30,8 @@ func askCode(v *visit) {
 	}
 	body := object{"credential": v.showCode(), "purpose": "测试"}
 	if v.turn%2 == 0 {
-		body["holderName"], body["holderNumber"] = v.licence.holder, v.licence.number
+		body["holderName"] = v.licence.holder
+		body["holderNumber"] = v.licence.number
 	}
 	if v.turn%4 == 2 {
 		body["holderName"], body["holderNumber"] = v.demandAnother()
@@ -43,7 +44,8 @@ func askCode(v *visit) {
 		var signed struct{ Result string }
 		check(json.Unmarshal([]byte(out.Envelope), &envelope))
 		check(json.Unmarshal(envelope.Payload, &signed))
-		out.judgement, out.Result = out.Verdict, signed.Result
+		out.judgement = out.Verdict
+		out.Result = signed.Result
 	}
 	v.hear(out.judgement)
 	if v.WrongDemand && v.Says == model.Invalid {

@@ -4,7 +4,8 @@ package model_test
 
 // demandAnother returns the name and the number of somebody who does not hold the licence.
 func (v *visit) demandAnother() (name, number string) {
-	v.WrongDemand, v.excused = true, true
+	v.WrongDemand = true
+	v.excused = true
 	v.detail += ", for another holder"
 	return "王五", citizenNumber(0)
 }

@@ -64,25 +64,29 @@ func (v *visit) feedPage(after string) (page feedPage, ok bool) {
 }
 
 func askFeed(v *visit) {
-	l, reader := v.licence, v.node.feeds[v.licence.home()]
+	l := v.licence
+	reader := v.node.feeds[v.licence.home()]
 	if reader == nil {
 		reader = new(feedReader)
 		v.node.feeds[l.home()] = reader
 	}
-	page, ok := feedPage{More: true}, false
+	page := feedPage{More: true}
+	ok := false
 	for page.More {
 		if page, ok = v.feedPage(reader.cursor); !ok {
 			return
 		}
 		reader.cursor = page.Next
 		if page.Reset != "" {
-			reader.rows, reader.keys = map[feedRow]feedChange{}, l.home().subjectKeys
+			reader.rows = map[feedRow]feedChange{}
+			reader.keys = l.home().subjectKeys
 		}
 		for _, c := range page.Changes {
 			reader.rows[c.feedRow] = c
 		}
 	}
-	last, kind := feedChange{}, "credential"
+	last := feedChange{}
+	kind := "credential"
 	if l.truth.File {
 		kind = "file"
 	}
@@ -139,7 +143,8 @@ func askPack(v *visit) {
 	manifest, _, _, err := pack.Receive(r.body)
 	check(err)
 	check(cbor.Unmarshal(must(dsse.Parse(manifest, pack.MaxManifest)).Payload, &content))
-	content.Signer, content.Issued = "", 0
+	content.Signer = ""
+	content.Issued = 0
 	v.judgeBy(f, must(cbor.Marshal(content)), func() (func(string) *verdict.Verdict, error) {
 		verified, err := packtest.Open(r.body)
 		received := now()

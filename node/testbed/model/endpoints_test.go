@@ -103,7 +103,8 @@ type visit struct {
 func (w *world) ask(l *licence, endpoints []*endpoint) []*visit {
 	turn := w.number("turn", 720)
 	for again := false; ; again = true {
-		all, contradiction := w.visitAll(l, endpoints, turn), false
+		all := w.visitAll(l, endpoints, turn)
+		contradiction := false
 		for _, n := range running(w.verifiers()) {
 			var statements []model.Statement
 			visits := where(all, func(v *visit) bool { return v.node == n })
@@ -208,7 +209,8 @@ func (v *visit) send(q request, out any) response {
 
 func (v *visit) choose(forms []form) form {
 	f := forms[v.turn%len(forms)]
-	v.form, v.detail = f.format, f.format
+	v.form = f.format
+	v.detail = f.format
 	switch f.format {
 	case qrcode.FormatHT1, numberOnly:
 	case extendedPDF, pdfStranger:
@@ -319,9 +321,11 @@ func askReceipt(v *visit) {
 
 // share calls an operation of a sharing interface and returns its result.
 func (v *visit) share(national, certShare object) string {
-	route, data := "POST /license/national/"+v.route, national
+	route := "POST /license/national/" + v.route
+	data := national
 	if path.IsAbs(v.route) {
-		route, data = "POST "+v.route, certShare
+		route = "POST " + v.route
+		data = certShare
 	}
 	var out struct {
 		Head struct{ Message string }
@@ -367,7 +371,9 @@ func askQuery(v *visit) {
 	v.detail += " " + string(a.Outcome) + " " + a.Reason
 	switch {
 	case a.File != nil:
-		v.Says, v.EventsOnly = model.Valid, true // claims only that the log has nothing against the licence, however old it is
+		// claims only that the log has nothing against the licence, however old it is
+		v.Says = model.Valid
+		v.EventsOnly = true
 	case a.Status != "":
 		v.hearStatus(a.Status, true)
 	case a.Reason == "not-in-force":
@@ -378,9 +384,11 @@ func askQuery(v *visit) {
 func askIdentity(v *visit) {
 	var a api.Answer
 	l := v.licence
-	name, number := l.holder, l.number
+	name := l.holder
+	number := l.number
 	if number[16]%2 == 0 { // every other holder is asked for in another spelling, which must not change the answer
-		name, number = "\u202d"+name+"\ufe00", number[:6]+number[8:17]
+		name = "\u202d" + name + "\ufe00"
+		number = number[:6] + number[8:17]
 	}
 	v.send(request{token: v.node.home.requesterToken, body: object{"province": l.home().Code, "name": name, "number": number, "purpose": "测试"}}, &a)
 	v.detail += fmt.Sprint(a.Outcome, " ", a.Reason, " ", a.Match)
@@ -428,7 +436,8 @@ func askStatus(v *visit) {
 			status = gravest(status, s.Status)
 		}
 	}
-	v.detail, v.inDoubt = v.detail+out.Standing, status == "in-doubt"
+	v.detail = v.detail + out.Standing
+	v.inDoubt = status == "in-doubt"
 	v.hearStatus(status, out.Standing == "fresh" && !slices.Contains(out.Overdue, l.authority().Code))
 }
 
@@ -449,7 +458,8 @@ func askHistory(v *visit) {
 			status = e.Event.Status
 		}
 		if !e.Void && e.Event.Status == "valid" && !e.Event.Expires.IsZero() && *e.Event.Effective >= since {
-			since, end = *e.Event.Effective, e.Event.Expires
+			since = *e.Event.Effective
+			end = e.Event.Expires
 		}
 		v.excused = v.excused || e.Void
 	}

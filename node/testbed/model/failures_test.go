@@ -118,7 +118,8 @@ func (w *world) loseSubjectKeys() bool {
 
 // partition divides the network in two, between provinces or through a cluster.
 func (w *world) partition() bool {
-	sides, throughCluster := map[*province]int{}, w.chance("through a cluster", 30)
+	sides := map[*province]int{}
+	throughCluster := w.chance("through a cluster", 30)
 	var text []string
 	w.divide(func(n *member) int {
 		if sides[n.home] == 0 || throughCluster {
@@ -227,7 +228,8 @@ func (w *world) newEpochAndRestore(p *province, b backup) {
 	w.beginEpoch(p, p.checkpoints[len(p.checkpoints)-1])
 	w.announce()
 	w.notef("%s is restored", p.Code)
-	w.restored, w.calm = p, false
+	w.restored = p
+	w.calm = false
 	w.restoreFrom(p, b)
 	w.touchProvince(p)
 }
@@ -255,7 +257,8 @@ func (w *world) recoverNode() bool {
 	w.notef("%s is recovered as a cluster of one", n.name)
 	var how repair.RecoverOptions
 	for _, lost := range where(p.nodes, func(other *member) bool { return other != n }) {
-		how.Lost, p.backups = append(how.Lost, lost.cfg.Node), nil
+		how.Lost = append(how.Lost, lost.cfg.Node)
+		p.backups = nil
 	}
 	check(os.RemoveAll(n.cfg.DataDir + datadir.BeforeRecover))
 	if _, err := node.Recover(context.Background(), n.cfg, how, w.log); err != nil {

@@ -24,13 +24,16 @@ func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 		value := ofdtest.Value{Form: ofdtest.V4, Signer: ofdtest.Holder{Certificate: by.certificate, Key: by.key}, Seal: l.seal(by), Time: trust.Time(l.truth.Issued)}
 		return pdftest.Seal(w.rapid, f, pdftest.Signing{Value: value})
 	}
-	file, format := seal(pdfbuild.New(pdfbuild.Page{Lines: []string{l.truth.Licence}}), a), pdf.Format
+	file := seal(pdfbuild.New(pdfbuild.Page{Lines: []string{l.truth.Licence}}), a)
+	format := pdf.Format
 	if twoKeys {
-		file, format = seal(file, a.authority.spare), pdfTwoKeys
+		file = seal(file, a.authority.spare)
+		format = pdfTwoKeys
 	}
 	data := file.Data
 	from, to := pdftest.Gap(data)
-	l.truth.File, l.signed = true, sm3.Sum(data[:from], data[to:])
+	l.truth.File = true
+	l.signed = sm3.Sum(data[:from], data[to:])
 	l.forms = []form{{format, data}, {format, data}, {extendedPDF, slices.Concat(data, []byte("%later\n"))}, {format, data}}
 	l.forms = append(l.forms, form{pdfStranger, seal(file, w.stranger(l)).Data})
 	w.notef("%s, as %s", l, format)
@@ -88,7 +91,8 @@ func (w *world) speakOfPDF(by *authority, l *licence, kind model.Kind, status st
 		name["kind"] = "affirmation"
 	}
 	if kind == model.Affirmation && l.shows != nil {
-		name["identifier"], f.Links = l.shows.identifier, true
+		name["identifier"] = l.shows.identifier
+		f.Links = true
 		if l.shows.localNumber != "" {
 			name["localNumber"] = l.shows.localNumber
 		}

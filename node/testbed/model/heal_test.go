@@ -63,7 +63,8 @@ func (w *world) heal() {
 	w.truth.Agree(names, int64(now()))
 	for _, p := range admitted {
 		log := national.LogState{Size: logs[p].Size, Root: logs[p].Root}
-		p.checkpoints, p.inCeremony = append(p.checkpoints, checkpoint{log, p.nodes[0].truth.Knowledge()}), false
+		p.checkpoints = append(p.checkpoints, checkpoint{log, p.nodes[0].truth.Knowledge()})
+		p.inCeremony = false
 	}
 	for _, p := range where(admitted, func(p *province) bool { return p.loss != nil }) {
 		w.checkLoss(p)
@@ -71,7 +72,9 @@ func (w *world) heal() {
 	for _, p := range where(admitted, func(p *province) bool { return p.backups == nil }) {
 		w.backUp(p.nodes[0])
 	}
-	w.calm, w.restored, w.expelled = true, nil, false
+	w.calm = true
+	w.restored = nil
+	w.expelled = false
 }
 
 // newEpochAfterKeyChange has the coordinator pin the longest log that another province has, if the restored cluster of p asks for a new
@@ -132,7 +135,9 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 				why = fmt.Sprintf("%s serves no linearizable read: %+v", n.name, own)
 			default:
 				s, _ = w.stateOf(n)
-				states[n], logs[p], p.oldEpoch = s, provinceIn(s, p).Log, false
+				states[n] = s
+				logs[p] = provinceIn(s, p).Log
+				p.oldEpoch = false
 			}
 		}
 	}
@@ -145,7 +150,8 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 // behind returns what n lacks of the logs and lists of the admitted provinces, or "".
 func (w *world) behind(n *member, s api.NodeState, admitted []*province, logs map[*province]api.LogState) string {
 	for _, p := range admitted {
-		got, want := provinceIn(s, p), logs[p]
+		got := provinceIn(s, p)
+		want := logs[p]
 		agrees := got.Log.Root == want.Root && got.ListDigest == p.list().Digest
 		if !agrees || got.Freshness != "fresh" || s.National == nil || s.National.Digest != w.National().Digest {
 			return fmt.Sprintf("%s has %+v, and the home has the log %+v", n.name, got, want)

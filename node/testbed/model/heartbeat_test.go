@@ -22,9 +22,11 @@ func (w *world) coveredAuthority() *authority {
 
 // toggleInterval has the province list or drop the heartbeat interval of an authority. Only one of its anchors has it.
 func (w *world) toggleInterval(a *authority) {
-	interval, status := uint32(model.Interval), "made"
+	interval := uint32(model.Interval)
+	status := "made"
 	if a.hasInterval = !a.hasInterval; !a.hasInterval {
-		interval, status = 0, "dropped"
+		interval = 0
+		status = "dropped"
 	}
 	a.reporting = true
 	w.notef("%s", describe(w.state(a.home, model.HeartbeatInterval, a.Code, status, now())))
@@ -76,7 +78,8 @@ func (w *world) heartbeat(a *authority) {
 	sign := api.IssuerHeartbeat{Version: api.HeartbeatVersion, Province: a.home.Code, Authority: a.Code, Generation: profile.Generation, Time: now(), Batch: profile.LastBatch}
 	q := request{route: "POST /v1/issuer-heartbeats", token: a.Token, body: sign}
 	if !a.Operated {
-		q.mediaType, q.body = api.EnvelopeType, must(sign.Sign(a.StatusKey))
+		q.mediaType = api.EnvelopeType
+		q.body = must(sign.Sign(a.StatusKey))
 	}
 	w.truth.IssuerHeartbeat(a.Code, int64(now()))
 	w.write(n, q, nil)

@@ -49,7 +49,8 @@ var requiredCases = map[string][]model.Answer{
 // TestModel drives a federation through random histories, and checks every endpoint against the model after each step. See docs/evidence/correctness.md.
 func TestModel(t *testing.T) {
 	checkOnce(t)
-	counts, start := new(outcomes), time.Now()
+	counts := new(outcomes)
+	start := time.Now()
 	defer func() { t.Logf("%d steps in %v\n%s", counts.steps, time.Since(start).Round(time.Second), counts) }()
 	for seed := cmp.Or(*firstSeed, uint64(rand.Uint32())); counts.steps < *totalSteps; seed++ {
 		runHistory(t, counts, seed, *length)

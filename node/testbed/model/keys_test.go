@@ -37,7 +37,8 @@ func (w *world) secondCA() bool {
 
 // shareCertificate lists a platform's certificate for two authorities, and issues under it. Often a thief has the key soon after.
 func (w *world) shareCertificate() bool {
-	p, key := w.someProvince(), trusttest.NewKey()
+	p := w.someProvince()
+	key := trusttest.NewKey()
 	certificate := p.CA.Certify(certs.Template{CommonName: fmt.Sprint("platform-", len(w.history))}, key.Public())
 	var pair [2]*anchor
 	first := w.number("authority", len(p.authorities))
@@ -45,9 +46,11 @@ func (w *world) shareCertificate() bool {
 	for i := range pair {
 		of := p.authorities[(first+i)%len(p.authorities)]
 		pair[i] = &anchor{id: fmt.Sprintf("%s.%d", of.ID, len(w.history)), authority: of, key: key, certificate: certificate}
-		p.anchors, p.NewAnchors = append(p.anchors, pair[i]), append(p.NewAnchors, w.entryOf(pair[i], now()))
+		p.anchors = append(p.anchors, pair[i])
+		p.NewAnchors = append(p.NewAnchors, w.entryOf(pair[i], now()))
 	}
-	pair[0].twin, pair[1].twin = pair[1], pair[0]
+	pair[0].twin = pair[1]
+	pair[1].twin = pair[0]
 	w.notef("%s and %s are granted with one certificate", pair[0].id, pair[1].id)
 	w.publishList(p, func(*list.List) {})
 	w.issuePDFUnder(pair[1])

@@ -71,7 +71,8 @@ func (w *World) Drop(f *Fact) {
 // Repeat records that f was sent again after Drop, and returns it.
 func (w *World) Repeat(f *Fact) *Fact {
 	w.stated++
-	w.facts, f.order = append(w.facts, f), w.stated
+	w.facts = append(w.facts, f)
+	f.order = w.stated
 	return f
 }
 
@@ -202,7 +203,8 @@ func (w *World) split(n *Node, c Credential, s Statement) (facts, optional []*Fa
 	}
 	for _, f := range n.lost {
 		if f.concerns(c, s.Scope) {
-			facts, optional = append(facts, f), append(optional, f)
+			facts = append(facts, f)
+			optional = append(optional, f)
 		}
 	}
 	slices.SortFunc(facts, func(a, b *Fact) int { return cmp.Compare(a.order, b.order) })
@@ -230,7 +232,8 @@ func states(facts, optional []*Fact) iter.Seq[[]*Fact] {
 				return yield(known)
 			}
 			f := rest[0]
-			must, ordered := !slices.Contains(optional, f), f.Kind.Record() != StatusLog || (!f.Open() && !f.restated)
+			must := !slices.Contains(optional, f)
+			ordered := f.Kind.Record() != StatusLog || (!f.Open() && !f.restated)
 			if (must || !ordered || !ended[f.Kind.Record()]) && !walk(append(known, f), rest[1:], ended) {
 				return false
 			}

@@ -29,7 +29,11 @@ func TestFold(t *testing.T) {
 }
 
 func TestWhatANodeMustKnow(t *testing.T) {
-	const home, acknowledged, now = "310000", 100, 200
+	const (
+		home         = "310000"
+		acknowledged = 100
+		now          = 200
+	)
 	c := Credential{Licence: "licence", Province: home}
 	says := func(a Answer) Statement { return Statement{Endpoint: "endpoint", Says: a, Live: true} }
 	type scene struct {
@@ -115,7 +119,8 @@ func TestEndpointsOfOneNodeAgree(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
-	old, file := Credential{Licence: "version 1"}, Credential{Licence: "file", Shows: "version 1"}
+	old := Credential{Licence: "version 1"}
+	file := Credential{Licence: "file", Shows: "version 1"}
 	event := func(about, status string) *Fact { return &Fact{About: about, Status: status} }
 	next := &Fact{About: "version 2", Status: "valid", Supersedes: []string{old.Licence}}
 	link := &Fact{Kind: Affirmation, About: file.Licence, Status: "valid", Links: true}

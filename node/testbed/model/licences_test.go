@@ -110,7 +110,8 @@ func (l *licence) identify(serial string, version int, codes bool) {
 
 // citizenNumber returns a 公民身份号码 with the check character of GB 11643.
 func citizenNumber(serial int) string {
-	digits, sum := fmt.Sprintf("31010119900101%03d", serial), 0
+	digits := fmt.Sprintf("31010119900101%03d", serial)
+	sum := 0
 	for _, d := range digits {
 		sum = (sum + int(d-'0')) * 2 % 11
 	}
@@ -135,7 +136,10 @@ func (l *licence) sign() {
 }
 
 // The names of the forms of an annotated copy.
-const pdfCopy, printout = "PDF copy", "code of a printout"
+const (
+	pdfCopy  = "PDF copy"
+	printout = "code of a printout"
+)
 
 // copies returns a PDF copy of the file, and the code on it. They date from the file's own second, so they must share its verdict.
 func (l *licence) copies() []form {
@@ -146,7 +150,8 @@ func (l *licence) copies() []form {
 }
 
 func (l *licence) code(handle trusttest.Handle) []byte {
-	a, face := l.anchor, []credential.Claim{{Name: "姓名", Value: l.holder}}
+	a := l.anchor
+	face := []credential.Claim{{Name: "姓名", Value: l.holder}}
 	if l.localNumber != "" {
 		face = append(face, credential.Claim{Name: "证照编号", Value: l.localNumber})
 	}
@@ -163,14 +168,16 @@ func (l *licence) code(handle trusttest.Handle) []byte {
 
 // seal returns the seal with which a signs l.
 func (l *licence) seal(a *anchor) []byte {
-	maker, issued := l.home().sealMaker, trust.Time(l.truth.Issued)
+	maker := l.home().sealMaker
+	issued := trust.Time(l.truth.Issued)
 	info := ofdbuild.SealInfo{Version: 4, ID: sealID, Name: a.id, Signers: [][]byte{a.certificate.Raw}, Created: issued, From: issued, Until: issued + year}
 	return must(ofdbuild.Sign(info.DER(), maker.Key, maker.Certificate.Raw))
 }
 
 // sealed returns the OFD file of l.
 func (l *licence) sealed() ofdbuild.Files {
-	a, metadata := l.anchor, []string{"证照标识", l.identifier, "证照名称", "居民身份证", "持证主体", l.holder, "持证主体代码", l.number}
+	a := l.anchor
+	metadata := []string{"证照标识", l.identifier, "证照名称", "居民身份证", "持证主体", l.holder, "持证主体代码", l.number}
 	if l.localNumber != "" {
 		metadata = append(metadata, "证照编号", l.localNumber)
 	}
@@ -193,7 +200,8 @@ func (l *licence) subjects(keys []*statuslog.SubjectKey) []trust.Subject {
 // forge returns a thief's copy of l for another holder. It has the same handle and identifier, and claims the same age.
 func (w *world) forge(l *licence) *licence {
 	forged := *l
-	forged.holder, forged.truth.Forged = "李四", true
+	forged.holder = "李四"
+	forged.truth.Forged = true
 	forged.sign()
 	w.licences = append(w.licences, &forged)
 	return &forged

@@ -28,7 +28,8 @@ func TestSuspendedProvinceKeepsALostEvent(t *testing.T) {
 }
 
 func (w *world) loseEventDuringSuspension() {
-	home, suspended := w.provinces[0], w.provinces[len(w.provinces)-1]
+	home := w.provinces[0]
+	suspended := w.provinces[len(w.provinces)-1]
 	l := w.newLicence(home.anchors[0], now(), true, false)
 	l.sign()
 	heal := func() {

@@ -68,8 +68,11 @@ func (w *world) addMirrors(dir string) {
 // admitMirror links a mirror to the nodes of its home, with subject keys. It accepts their tokens.
 func admitMirror(cfg *config.Config, dir string, home *province, nodes []string) {
 	node := home.nodes[0].cfg
-	cfg.Disk.CacheMiB, cfg.Verify.TablesMiB, cfg.Keys.Passphrase = 8, new(0), node.Keys.Passphrase
-	cfg.Mirror.Home, cfg.Mirror.TokenFile = nodes, filepath.Join(dir, cfg.Node+".token")
+	cfg.Disk.CacheMiB = 8
+	cfg.Verify.TablesMiB = new(0)
+	cfg.Keys.Passphrase = node.Keys.Passphrase
+	cfg.Mirror.Home = nodes
+	cfg.Mirror.TokenFile = filepath.Join(dir, cfg.Node+".token")
 	token := must(access.Add(home.signer.Settings.Draft, access.Principal{Name: cfg.Node, Role: access.RoleMirror, Machine: true, Region: home.name(), SubjectKeys: true}))
 	check(os.WriteFile(cfg.Mirror.TokenFile, []byte(token), 0o600))
 }
@@ -126,7 +129,8 @@ func (w *world) healMirrors(admitted []*province, logs map[*province]api.LogStat
 	linked := w.admitted(w.mirrors[0].home)
 	for _, n := range w.mirrors {
 		if n.mirror.away > 0 && n.stop == nil {
-			n.mirror.away, linked = n.mirror.away-1, false
+			n.mirror.away = n.mirror.away - 1
+			linked = false
 		} else {
 			w.start(n)
 		}
@@ -178,7 +182,8 @@ func (w *world) mirrorAhead() bool {
 // restoreBehindMirror cuts the mirrors and their home off from the other provinces, calls write, and restores the home. The home must get
 // back all that the first mirror has. The federation must be healed.
 func (w *world) restoreBehindMirror(b backup, write func()) {
-	mirror, p := w.mirrors[0], w.mirrors[0].home
+	mirror := w.mirrors[0]
+	p := w.mirrors[0].home
 	w.notef("%s reaches only its mirrors, and is restored", p.Code)
 	w.divide(func(n *member) int {
 		if n.home == p {
@@ -191,11 +196,13 @@ func (w *world) restoreBehindMirror(b backup, write func()) {
 	w.lose(p)
 	before, _ := w.stateOf(mirror)
 	w.reconnect()
-	w.restored, w.calm = p, false
+	w.restored = p
+	w.calm = false
 	w.restoreFrom(p, b)
 	w.heal()
 	after, _ := w.stateOf(p.nodes[0])
-	had, has := provinceIn(before, p), provinceIn(after, p)
+	had := provinceIn(before, p)
+	has := provinceIn(after, p)
 	if has.Log.Size < had.Log.Size || has.Sequence < had.Sequence {
 		w.failf("%s had %+v, and its restored home has %+v", mirror.name, had, has)
 	}

@@ -230,7 +230,8 @@ func (w *world) run(steps int) {
 // step runs one operation and asks the endpoints: about the licence that it touched, about another, and about those of an affected province.
 func (w *world) step(number int, urn []operation) {
 	for {
-		o, lines := pick(w, "operation", urn), len(w.history)
+		o := pick(w, "operation", urn)
+		lines := len(w.history)
 		w.notef("STEP %d: %s", number, o.name)
 		if o.run(w) {
 			w.outcomes.add("operations", o.name, "run")
@@ -240,7 +241,8 @@ func (w *world) step(number int, urn []operation) {
 		w.history = slices.Delete(w.history, lines, lines+1)
 	}
 	time.Sleep(pick(w, "pause", []time.Duration{0, 0, 100 * time.Millisecond, 300 * time.Millisecond}))
-	other, asked := pick(w, "licence", w.licences), cheapEndpoints
+	other := pick(w, "licence", w.licences)
+	asked := cheapEndpoints
 	if w.chance("all endpoints", *allEndpoints) {
 		asked = endpoints
 	}

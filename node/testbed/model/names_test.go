@@ -58,7 +58,8 @@ func (w *world) newVersion() bool {
 	id, _, err := identifier.ParseLicence(old.identifier)
 	check(err)
 	l.identify(id.Serial, id.Version+1, old.hasCodes())
-	l.lower, old.higher = old, l
+	l.lower = old
+	old.higher = l
 	w.release(l)
 	w.notef("it is version %d of %s", id.Version+1, old)
 	if l.fitsTable() && w.chance("in a table", 40) {
@@ -94,7 +95,9 @@ func (w *world) linkFile() bool {
 		return false
 	}
 	file := w.newPDF(l.anchor, false)
-	file.shows, file.truth.Shows, l.file = l, l.truth.Licence, file
+	file.shows = l
+	file.truth.Shows = l.truth.Licence
+	l.file = file
 	w.notef("it shows %s", l)
 	if l.fitsTable() && w.chance("in a table", 30) {
 		w.changeTable(l)
@@ -118,10 +121,12 @@ func (w *world) linked(file *licence) bool {
 // relate completes a draft about a licence with several names. It leaves out the statuses whose reach depends on earlier events: see
 // "Limits" in docs/evidence/correctness.md.
 func (w *world) relate(d *draft) {
-	l, f := d.licence, &d.fact
+	l := d.licence
+	f := &d.fact
 	switch {
 	case l.shows != nil:
-		f.Status, f.PassesTo = "revoked", l.truth.Shows
+		f.Status = "revoked"
+		f.PassesTo = l.truth.Shows
 	case l.localNumber != "":
 		if f.Status == "superseded" { // its successor may have the number
 			f.Status = "cancelled"
@@ -145,7 +150,9 @@ func (w *world) revokeByNumber() bool {
 	}
 	l := d.licence
 	l.byNumber = true
-	d.fact.Status, d.fact.Expires, d.name = "revoked", 0, object{"identifier": l.localName()}
+	d.fact.Status = "revoked"
+	d.fact.Expires = 0
+	d.name = object{"identifier": l.localName()}
 	w.submit(d)
 	return true
 }

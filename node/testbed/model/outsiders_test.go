@@ -27,11 +27,14 @@ func selfMade(name, code string, key *sm2sig.PrivateKey) *certs.Certificate {
 
 // outsider has somebody seal a file under a certificate that no list has.
 func (w *world) outsider() bool {
-	p, kind := w.someProvince(), model.Outsider(1+w.number("outsider", len(outsiders)))
+	p := w.someProvince()
+	kind := model.Outsider(1 + w.number("outsider", len(outsiders)))
 	a := &anchor{id: fmt.Sprint(outsiders[kind], ".", len(w.history)), authority: pick(w, "authority", p.authorities), key: trusttest.NewKey()}
-	region, ca := p.name(), p.CA
+	region := p.name()
+	ca := p.CA
 	if kind == model.Stranger {
-		region, ca = notJoined, w.Root
+		region = notJoined
+		ca = w.Root
 	}
 	if kind == model.Moved {
 		ca = w.Root
@@ -44,7 +47,8 @@ func (w *world) outsider() bool {
 		a.certificate = selfMade(a.id, a.authority.Code, a.key)
 	}
 	l := w.newLicence(a, now(), false, true)
-	l.truth.Outsider, l.truth.Province = kind, region
+	l.truth.Outsider = kind
+	l.truth.Province = region
 	l.sign()
 	w.notef("an outsider seals %s in the name of %s", l, a.authority.Code)
 	w.touch(l)
@@ -74,9 +78,11 @@ func (w *world) disguise() bool {
 // completeness has a province state that it has listed all issuers of the licences, or take that back.
 func (w *world) completeness() bool {
 	p := w.someProvince()
-	types, status := []string{licenceType}, "stated"
+	types := []string{licenceType}
+	status := "stated"
 	if len(p.list().CompleteTypes) > 0 {
-		types, status = nil, "dropped"
+		types = nil
+		status = "dropped"
 	}
 	w.notef("completeness of %s", describe(w.state(p, model.Completeness, p.name(), status, now())))
 	w.publishList(p, func(l *list.List) { l.CompleteTypes = types })

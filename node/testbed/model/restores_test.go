@@ -35,7 +35,8 @@ func (w *world) passes(p *province) (all []pass) {
 	if i < 0 || len(nodes) == 0 {
 		return nil
 	}
-	id, requester := w.licences[i].identifier, p.authorities[0]
+	id := w.licences[i].identifier
+	requester := p.authorities[0]
 
 	var code api.HolderCode
 	body := object{"identifier": id, "province": p.Code, "authority": requester.Code, "purpose": "测试"}
@@ -67,7 +68,8 @@ func (w *world) lose(p *province) {
 
 // checkLoss checks a healed province that has lost data. Its operator acknowledges the report at the second heal.
 func (w *world) checkLoss(p *province) {
-	n, want := p.nodes[0], p.loss.period
+	n := p.nodes[0]
+	want := p.loss.period
 	w.awaitReport(p, fmt.Sprintf("%q", want), func(got *api.LossPeriod) bool {
 		return got != nil && got.Since <= want.Since && got.Until >= want.Until
 	})

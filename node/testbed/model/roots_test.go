@@ -30,7 +30,8 @@ func (w *world) rootCRL() bool {
 		next.Reason = pick(w, "reason", []certs.Reason{certs.CertificateHold, certs.CertificateHold, certs.CessationOfOperation, certs.KeyCompromise})
 		entries = append(entries, next)
 	case entries[i].Reason == certs.CertificateHold:
-		next.Reason, next.Since = certs.RemoveFromCRL, now()
+		next.Reason = certs.RemoveFromCRL
+		next.Since = now()
 		entries = slices.Delete(entries, i, i+1)
 	case entries[i].Reason == certs.CessationOfOperation:
 		next.Reason = certs.KeyCompromise

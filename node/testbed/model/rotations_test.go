@@ -17,13 +17,15 @@ func (w *world) rotateStatusKey() bool {
 	if !w.admitted(p) {
 		return false
 	}
-	a, until := p.authorities[1], w.nextPosition(p)
+	a := p.authorities[1]
+	until := w.nextPosition(p)
 	keys := slices.Clone(entryIn(&p.list().List, a.ID).StatusKeys)
 	old := &keys[len(keys)-1]
 	if until <= old.From {
 		return false
 	}
-	old.Until, a.StatusKey = &until, trusttest.NewKey()
+	old.Until = &until
+	a.StatusKey = trusttest.NewKey()
 	w.publishList(p, func(l *list.List) {
 		entryIn(l, a.ID).StatusKeys = append(keys, list.StatusKey{Key: a.StatusKey.Public(), From: until})
 	})
@@ -32,7 +34,8 @@ func (w *world) rotateStatusKey() bool {
 }
 
 func (p *province) newListKey() []national.Key {
-	p.listKey, p.inCeremony = trusttest.NewKey(), true
+	p.listKey = trusttest.NewKey()
+	p.inCeremony = true
 	return []national.Key{must(national.NewKey(p.listKey, national.RoleList, p.Code))}
 }
 
@@ -103,7 +106,8 @@ func (w *world) rotateSubjectKey() bool {
 func (w *world) rotateNationalKey() bool {
 	keys := append(w.NationalKeys[:2:2], trusttest.NewKey())
 	w.NextNational(func(l *national.List) {
-		l.Keys, l.NextUpdate = nil, l.Issued+year
+		l.Keys = nil
+		l.NextUpdate = l.Issued + year
 		for _, key := range keys {
 			l.Keys = append(l.Keys, must(national.NewKey(key, national.RoleNational, "")))
 		}

@@ -17,7 +17,8 @@ func (w *world) sealEvent() bool {
 		return false
 	}
 	w.touch(l)
-	a, p := l.anchor, l.home()
+	a := l.anchor
+	p := l.home()
 	a.sealDrafts++
 	by := pick(w, "authority", append([]*authority{a.authority}, p.authorities...))
 	f := model.Fact{

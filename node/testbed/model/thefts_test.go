@@ -25,7 +25,8 @@ func (w *world) anchorTheft() bool {
 // steal has a thief forge l with its key. The province then lists the key as compromised, but only at one anchor: if the certificate is
 // shared, at the other authority's.
 func (w *world) steal(l *licence) {
-	a, last := l.anchor, max(w.nextPosition(l.home()), 1)-1
+	a := l.anchor
+	last := max(w.nextPosition(l.home()), 1) - 1
 	time.Sleep(time.Second)
 	a.stolen = true
 	if a.twin != nil {
@@ -37,7 +38,8 @@ func (w *world) steal(l *licence) {
 	w.state(l.home(), model.Compromise, a.keyName(), "", now())
 	w.publishList(l.home(), func(next *list.List) {
 		e := entryIn(next, a.id)
-		e.CompromisedSince, e.LastTrustedIndex = now(), &last
+		e.CompromisedSince = now()
+		e.LastTrustedIndex = &last
 		if e.Status != list.Withdrawn {
 			w.setStanding(a, e, list.Withdrawn)
 		}
@@ -137,9 +139,14 @@ func (w *world) pinHonestHead(p *province, stolen []*model.Fact) {
 func (w *world) replaceStolenKeys(p *province) {
 	headKeys := w.newHeadKey(p)
 	w.setMembership(p, national.Admitted, func(e *national.Province) {
-		e.Epoch, e.LogState, e.ListKeys, e.HeadKeys = e.Epoch+1, &e.Compromised.Log, p.newListKey(), headKeys
+		e.Epoch = e.Epoch + 1
+		e.LogState = &e.Compromised.Log
+		e.ListKeys = p.newListKey()
+		e.HeadKeys = headKeys
 	})
-	p.Lists, p.pinned, p.checkpoints = p.Lists[:p.pinned], 0, nil
+	p.Lists = p.Lists[:p.pinned]
+	p.pinned = 0
+	p.checkpoints = nil
 	w.signFirstList(p)
 	w.calm = false
 	if w.chance("a mirror that never had the truncated events", 50) {

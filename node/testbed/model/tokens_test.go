@@ -24,10 +24,12 @@ func (w *world) replaceToken() bool {
 		return false
 	}
 	w.touch(l)
-	p, a := l.home(), l.authority()
+	p := l.home()
+	a := l.authority()
 	n := pick(w, "node", running(p.nodes))
 	d := draft{by: a, name: l.name(false), fact: model.Fact{Status: "revoked", Since: int64(now())}}
-	name, old := "second-"+a.ID, &removedToken{a.secondToken, d.json("removed token"), map[*member]bool{}}
+	name := "second-" + a.ID
+	old := &removedToken{a.secondToken, d.json("removed token"), map[*member]bool{}}
 	w.notef("%s is told to replace the token %s", n.name, name)
 	p.removed = append(p.removed, old)
 	if w.chance("without the key directory", 50) {

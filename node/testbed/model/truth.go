@@ -215,7 +215,8 @@ func lastEnd(events []*Fact) *Fact {
 }
 
 func judgeEvents(events []*Fact, now int64) Answer {
-	e, end := fold(events), lastEnd(events).Expires
+	e := fold(events)
+	end := lastEnd(events).Expires
 	switch {
 	case e == nil:
 		return Valid

@@ -143,7 +143,8 @@ func now() trust.Time { return trust.TimeOf(time.Now()) }
 // found creates the federation, starts it and waits until it has agreed on the first lists.
 func (w *world) found(dir string) {
 	plan := nodetest.Plan{Dir: dir, Queries: true, Policy: national.DefaultPolicy()}
-	plan.Policy.Clocks.HeadInterval, plan.Policy.Clocks.MaxHeadAge = headInterval, maxHeadAge
+	plan.Policy.Clocks.HeadInterval = headInterval
+	plan.Policy.Clocks.MaxHeadAge = maxHeadAge
 	for _, code := range codes {
 		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{
 			Province: code,
@@ -155,7 +156,8 @@ func (w *world) found(dir string) {
 	}
 	plan.Clusters[0].Nodes = 3
 	f := must(nodetest.New(plan))
-	w.World, w.network = f.World, f.Network
+	w.World = f.World
+	w.network = f.Network
 	w.client = &http.Transport{MaxIdleConnsPerHost: 32, DisableCompression: true, DialContext: w.network.DialContext}
 	for _, c := range f.Clusters {
 		w.addProvince(c, f.Requesters[c.Province].Token)
@@ -169,7 +171,8 @@ func (w *world) found(dir string) {
 func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 	p := &province{Province: w.Provinces[c.Province], dir: c.Dir, requesterToken: requesterToken}
 	w.provinces = append(w.provinces, p)
-	p.listKey, p.ListLifetime = p.ListKey(), year
+	p.listKey = p.ListKey()
+	p.ListLifetime = year
 	p.signer = c.Nodes[0]
 	tokens := p.signer.Settings.Draft
 	p.operatorToken = must(access.AddOperatorToken(tokens, "operator"))
@@ -185,10 +188,15 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 		p.anchors = append(p.anchors, &anchor{id: a.ID, authority: p.authorities[i], key: a.Key, certificate: a.Certificate})
 	}
 	p.sealMaker = p.AddAuthority(trusttest.Grant{ID: "seal-maker", Types: []string{}})
-	ca, maker := p.NewAnchors[0], p.NewAnchors[len(p.NewAnchors)-1]
-	ca.Authority, ca.CredentialTypes = p.authorities[0].Code, []string{p.authorities[0].ownType}
-	maker.Roles, maker.Formats = []list.Role{list.RoleSealMaker}, formats
-	maker.Authority, maker.StatusKeys, maker.StatusSigner = ca.Authority, ca.StatusKeys, ca.StatusSigner
+	ca := p.NewAnchors[0]
+	maker := p.NewAnchors[len(p.NewAnchors)-1]
+	ca.Authority = p.authorities[0].Code
+	ca.CredentialTypes = []string{p.authorities[0].ownType}
+	maker.Roles = []list.Role{list.RoleSealMaker}
+	maker.Formats = formats
+	maker.Authority = ca.Authority
+	maker.StatusKeys = ca.StatusKeys
+	maker.StatusSigner = ca.StatusSigner
 	p.NewAnchors = []list.Anchor{ca, maker}
 	for _, a := range p.anchors {
 		entry := w.entryOf(a, a.certificate.NotBefore)
@@ -219,7 +227,8 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 	}
 	digest := p.addSubjectKey()
 	p.signList(func(l *list.List) {
-		l.SubjectKeyDigest, l.EncryptionKey = digest, p.EncryptionKey().Public()
+		l.SubjectKeyDigest = digest
+		l.EncryptionKey = p.EncryptionKey().Public()
 		l.Codes = nodetest.Patterns(p.Code)
 		if w.chance("second officer", 30) {
 			l.ApprovalAbove = 10
@@ -228,8 +237,11 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 }
 
 func configure(cfg *config.Config) {
-	cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
-	cfg.Disk.ReserveMiB, cfg.Disk.CacheMiB, cfg.Verify.TablesMiB = new(0), 8, new(0)
+	cfg.Cluster.RaftHeartbeat = config.Duration(time.Second)
+	cfg.Federation.Exchange = config.Duration(10 * time.Second)
+	cfg.Disk.ReserveMiB = new(0)
+	cfg.Disk.CacheMiB = 8
+	cfg.Verify.TablesMiB = new(0)
 }
 
 func configureShared(cfg *config.Config, p *province) {
@@ -246,7 +258,9 @@ func configureShared(cfg *config.Config, p *province) {
 // entryOf returns the entry of a new anchor for a trust list, and tells the model.
 func (w *world) entryOf(a *anchor, since trust.Time) list.Anchor {
 	e := trusttest.Anchor(a.id, a.authority.Code, a.certificate)
-	e.Since, e.Formats, e.CredentialTypes = since, formats, []string{licenceType, a.authority.ownType}
+	e.Since = since
+	e.Formats = formats
+	e.CredentialTypes = []string{licenceType, a.authority.ownType}
 	if a.authority.Operated {
 		e.StatusSigner = list.SignerOperator
 	}
@@ -284,7 +298,8 @@ func (w *world) openStore(p *province) {
 	for _, a := range p.authorities {
 		sealers = append(sealers, copies.Sealer{Key: a.Key})
 	}
-	store, l := must(licencestore.Open(p.storeDir(), nodetest.Protector, sealers...)), must(w.network.Listen(p.storeAddress()))
+	store := must(licencestore.Open(p.storeDir(), nodetest.Protector, sealers...))
+	l := must(w.network.Listen(p.storeAddress()))
 	stop := background(func(ctx context.Context) error { return store.Serve(ctx, l, w.log) })
 	p.store, p.stopStore = store, func() {
 		check(stop())

@@ -88,7 +88,8 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 		if err != nil {
 			return err
 		}
-		f.Requesters[p.Code], shared.API.Sharing = requester, &config.Sharing{}
+		f.Requesters[p.Code] = requester
+		shared.API.Sharing = &config.Sharing{}
 		shared.Keys.Encryption = []string{filepath.Join(c.Dir, "encryption.pem")}
 		err := keyfile.SaveSM2(shared.Keys.Encryption[0], keyclient.RoleEncryption, p.EncryptionKey(), Protector)
 		if err != nil {
@@ -103,7 +104,9 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 		return err
 	}
 	for _, n := range c.Nodes {
-		n.Binary, n.Logger, n.Settings = plan.Binary, log, settings
+		n.Binary = plan.Binary
+		n.Logger = log
+		n.Settings = settings
 		f.place(n)
 		if cp.Configure != nil {
 			cp.Configure(&n.Config)
@@ -161,10 +164,13 @@ func addNodes(c *localnet.Cluster, cfg config.Config, ips []string, take func(in
 	}
 	cfg.Cluster.Members = make([]config.Member, len(ips)) // shared by all nodes
 	for i, ip := range ips {
-		raft, p2p, api := ports[3*i], ports[3*i+1], ports[3*i+2]
+		raft := ports[3*i]
+		p2p := ports[3*i+1]
+		api := ports[3*i+2]
 		cfg.Node = fmt.Sprintf("node-%d", i+1)
 		cfg.Cluster.Members[i] = config.Member{ID: cfg.Node, Address: fmt.Sprint(ip, ":", raft)}
-		cfg.Federation.Listen, cfg.API.Listen = fmt.Sprint(ip, ":", p2p), fmt.Sprint("127.0.0.1:", api)
+		cfg.Federation.Listen = fmt.Sprint(ip, ":", p2p)
+		cfg.API.Listen = fmt.Sprint("127.0.0.1:", api)
 		dir := filepath.Join(c.Dir, cfg.Node)
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			return nil, err
@@ -188,7 +194,8 @@ func writeCertificates(c *localnet.Cluster) error {
 		certificate := trusttest.Must(ca.Issue(c.Province, n.Config.Node, &key.PublicKey, now, now.AddDate(0, 0, clustertls.DefaultDays)))
 		prefix := filepath.Join(filepath.Dir(n.ConfigFile), "cluster")
 		files := &config.TLS{Certificate: prefix + ".pem", Key: prefix + "-key.pem", CA: prefix + "-ca.pem"}
-		n.Config.Cluster.TLS, n.Config.Cluster.ID = files, sm3.Sum(ca.PEM()).String()
+		n.Config.Cluster.TLS = files
+		n.Config.Cluster.ID = sm3.Sum(ca.PEM()).String()
 		return errors.Join(keyfile.Write(files.Certificate, certificate), keyfile.Write(files.CA, ca.PEM()), keyfile.SaveECDSA(files.Key, keyclient.RoleSecret, key, Protector))
 	})
 }

@@ -54,7 +54,8 @@ func (s *scanning) want(token string, q verdict.Request, want string) *verdict.V
 // everyEndpoint presents live codes at each endpoint. Whatever does not reach the home must leave the code unspent.
 func (s *scanning) everyEndpoint() {
 	const valid = "valid home home-confirmed"
-	token, q := s.requester.Token, s.show(0)
+	token := s.requester.Token
+	q := s.show(0)
 	with := func(change func(*verdict.Request)) verdict.Request {
 		changed := q
 		change(&changed)

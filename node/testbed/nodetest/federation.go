@@ -95,7 +95,8 @@ func New(plan Plan) (*Federation, error) {
 	}
 	f := &Federation{queries: plan.Queries, World: trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots})}
 	f.useNetwork(plan.Network)
-	f.Stores, f.Requesters = map[trust.Province]*Store{}, map[trust.Province]Requester{}
+	f.Stores = map[trust.Province]*Store{}
+	f.Requesters = map[trust.Province]Requester{}
 	f.SubjectKeys = map[trust.Province]*statuslog.SubjectKey{}
 	f.withCodes = map[trust.Province]bool{}
 	if err := f.addStandIns(plan); err != nil {

@@ -24,7 +24,9 @@ func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...s
 	c := f.Clusters[0]
 	like := c.Nodes[0]
 	m := localnet.NewMirror(filepath.Dir(c.Dir), name, fmt.Sprint("127.0.0.1:", ports[0]), like.Config.Pin(), upstreams...)
-	m.Config.Province, m.Binary, m.Logger = string(c.Province), like.Binary, like.Logger
+	m.Config.Province = string(c.Province)
+	m.Binary = like.Binary
+	m.Logger = like.Logger
 	f.place(m)
 	if change != nil {
 		change(m)

@@ -14,7 +14,8 @@ func (f *Federation) useNetwork(network *memnet.Network) {
 	if network != nil {
 		t.DialContext = network.DialContext
 	}
-	f.Network, f.HTTP = network, &http.Client{Transport: t}
+	f.Network = network
+	f.HTTP = &http.Client{Transport: t}
 }
 
 // outside returns the network of all that is not a node. Nil means TCP.

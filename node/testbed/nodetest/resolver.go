@@ -63,7 +63,8 @@ func (r *Resolver) Start(network *memnet.Network, dir string) error {
 
 // Configure makes r a node's only store, open to every requester.
 func (r *Resolver) Configure(c *config.Config) {
-	c.Stores, c.Services.OpenTypes = []config.Store{r.Store}, []string{LicenceType}
+	c.Stores = []config.Store{r.Store}
+	c.Services.OpenTypes = []string{LicenceType}
 }
 
 // Close waits for the open calls.

@@ -76,7 +76,10 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 		}
 		return m[len(m)-1]
 	}
-	const national, content = "/license/national/", `"content":"([^"]+)"`
+	const (
+		national = "/license/national/"
+		content  = `"content":"([^"]+)"`
+	)
 	judge := func(file []byte, message, result string) {
 		t.Helper()
 		data["certificate"] = file
@@ -106,7 +109,8 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 	judge(copied, purpose+".*", "0")
 	judge(original, "文件验证通过", "0")
 	judge(renamed(original), "", "1")
-	data["certificate"], data["certificateHolderName"] = original, clerk
+	data["certificate"] = original
+	data["certificateHolderName"] = clerk
 	call(0, national+"verifyfile", `indeterminate demand-not-met.*"result":"4"`)
 	delete(data, "certificate")
 	delete(data, "certificateHolderName")

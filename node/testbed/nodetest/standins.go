@@ -51,7 +51,8 @@ func (f *Federation) addStandIns(plan Plan) error {
 		if err != nil {
 			return err
 		}
-		id, address := trusttest.Must(peer.IDFromPrivateKey(key)), fmt.Sprint("/ip4/127.0.0.1/tcp/", ports[i])
+		id := trusttest.Must(peer.IDFromPrivateKey(key))
+		address := fmt.Sprint("/ip4/127.0.0.1/tcp/", ports[i])
 		f.Admit(code).Entry.Peers = []national.Peer{{ID: id.String(), Addrs: []string{address}}}
 		s.configs = append(s.configs, federation.Config{
 			Identity: key,
@@ -82,7 +83,9 @@ func (s *standIns) close() error { return localnet.Parallel(s.endpoints, (*feder
 // SignHead signs the next head of a member in Plan.StandIns, over its latest trust list and the latest national list. The nodes fetch
 // both at their next exchange. change, which may be nil, edits the head first. Calls for different members may run concurrently.
 func (f *Federation) SignHead(p *trusttest.Province, change func(*head.Head)) *head.Document {
-	doc, l, s := p.NextHead(f.Now(), change), p.Lists[len(p.Lists)-1], f.standIns
+	doc := p.NextHead(f.Now(), change)
+	l := p.Lists[len(p.Lists)-1]
+	s := f.standIns
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lists[l.Digest] = l.Raw
@@ -93,7 +96,8 @@ func (f *Federation) SignHead(p *trusttest.Province, change func(*head.Head)) *h
 func (s *standIns) offerNational(w *trusttest.World) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.chain, s.view = w.Raws(), registry.New(registry.View{National: w.National(), Provinces: s.view.Provinces})
+	s.chain = w.Raws()
+	s.view = registry.New(registry.View{National: w.National(), Provinces: s.view.Provinces})
 }
 
 // setHead needs mu.

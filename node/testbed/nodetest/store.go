@@ -48,7 +48,8 @@ func newStore(p *trusttest.Province) *Store {
 	grant := func(id string, role list.Role, types ...string) *trusttest.Authority {
 		a := p.AddAuthority(trusttest.Grant{ID: id, Types: append([]string{}, types...), Operated: true})
 		anchor := &p.NewAnchors[len(p.NewAnchors)-1]
-		anchor.Roles, anchor.Formats = []list.Role{role}, []string{ofd.Format}
+		anchor.Roles = []list.Role{role}
+		anchor.Formats = []string{ofd.Format}
 		return a
 	}
 	return &Store{
@@ -90,7 +91,8 @@ func (s *Store) start(network transport.Network, clusterDir, dialect string, cfg
 		return errors.Join(err, s.licences.Close())
 	})
 	s.URL = "http://" + l.Addr().String()
-	cfg.Stores, cfg.Services.IdentityType = licencestore.NodeConfig(dir, s.URL, dialect), LicenceType
+	cfg.Stores = licencestore.NodeConfig(dir, s.URL, dialect)
+	cfg.Services.IdentityType = LicenceType
 	cfg.Services.OpenTypes = []string{LicenceType}
 	cfg.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"identity"}, Law: "test"}}
 	return nil
@@ -98,7 +100,8 @@ func (s *Store) start(network transport.Network, clusterDir, dialect string, cfg
 
 // Issue seals a licence for a person, with more files in its package, and adds it to the store. Call it after the trust list is published.
 func (s *Store) Issue(name, number string, more ...ofdbuild.File) (id string, file []byte, err error) {
-	a, now := s.Authority, trust.TimeOf(time.Now())
+	a := s.Authority
+	now := trust.TimeOf(time.Now())
 	id = trusttest.Must(identifier.NewLicence(LicenceType, a.Code, fmt.Sprintf("TEST%012d", s.serial.Add(1)), 1)).Text()
 	info := ofdbuild.SealInfo{Version: 4, Name: "测试专用章", Signers: [][]byte{a.Certificate.Raw}, Created: now, From: now, Until: now + trusttest.Day}
 	seal := trusttest.Must(ofdbuild.Sign(info.DER(), s.maker.Key, s.maker.Certificate.Raw))

@@ -23,9 +23,12 @@ func NodeAuthority(w *trusttest.World, p *trusttest.Province) *tlcpcert.Authorit
 
 // writePairs gives each node TLCP pairs for the cluster and the federation.
 func writePairs(c *localnet.Cluster, provincial *tlcpcert.Authority) error {
-	own, caFile := trusttest.Must(tlcpcert.NewAuthority("cluster", trusttest.NewKey(), time.Now())), filepath.Join(c.Dir, "tlcp-nodes-ca.pem")
+	own := trusttest.Must(tlcpcert.NewAuthority("cluster", trusttest.NewKey(), time.Now()))
+	caFile := filepath.Join(c.Dir, "tlcp-nodes-ca.pem")
 	return errors.Join(keyfile.Write(caFile, own.PEM()), localnet.Parallel(c.Nodes, func(n *Node) error {
-		cfg, dir, subject := &n.Config, filepath.Dir(n.ConfigFile), tlcpnodes.Subject(c.Province, n.Config.Node)
+		cfg := &n.Config
+		dir := filepath.Dir(n.ConfigFile)
+		subject := tlcpnodes.Subject(c.Province, n.Config.Node)
 		cfg.Cluster.TLCP = new(tlcpcert.Beside(filepath.Join(dir, "tlcp-cluster.pem"), caFile))
 		cfg.Federation.TLCP = new(tlcpcert.Beside(filepath.Join(dir, "tlcp-federation.pem"), ""))
 		return errors.Join(tlcpcerttest.Write(own, subject, *cfg.Cluster.TLCP), tlcpcerttest.Write(provincial, subject, *cfg.Federation.TLCP))

@@ -24,10 +24,13 @@ import (
 func TestStoreOverTLCP(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		ca, subject := tlcpcerttest.New(t), tlcpcert.Subject{Name: "server", Hosts: []string{"127.0.0.1"}}
-		pair, settings := ca.Issue(t, subject), ca.Open(t, subject).ServerConfig(true)
+		ca := tlcpcerttest.New(t)
+		subject := tlcpcert.Subject{Name: "server", Hosts: []string{"127.0.0.1"}}
+		pair := ca.Issue(t, subject)
+		settings := ca.Open(t, subject).ServerConfig(true)
 		network := memnet.New()
-		store, front := tlcp.NewListener(must(network.Listen("127.0.0.1:0")), settings), new(http.Server)
+		store := tlcp.NewListener(must(network.Listen("127.0.0.1:0")), settings)
+		front := new(http.Server)
 		f := nodetest.Ready(t, ctx, nodetest.Plan{
 			Network: network,
 			Queries: true,
@@ -36,13 +39,17 @@ func TestStoreOverTLCP(t *testing.T) {
 				Store:    "gbt36906",
 				Configure: func(c *config.Config) {
 					proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(c.Stores[0].Address)))
-					front.Handler, proxy.Transport = proxy, &http.Transport{DialContext: network.DialContext}
+					front.Handler = proxy
+					proxy.Transport = &http.Transport{DialContext: network.DialContext}
 					c.Stores[0].Address = "https://" + store.Addr().String()
-					c.API.TLCP, c.Stores[0].TLCP = new(pair), new(pair)
+					c.API.TLCP = new(pair)
+					c.Stores[0].TLCP = new(pair)
 				},
 			}},
 		})
-		n, token, v := f.Nodes()[0], f.Requesters[home].Token, visit{T: t, ctx: ctx}
+		n := f.Nodes()[0]
+		token := f.Requesters[home].Token
+		v := visit{T: t, ctx: ctx}
 		var running sync.WaitGroup
 		defer running.Wait()
 		defer front.Close()

@@ -27,7 +27,9 @@ import (
 )
 
 const (
-	asking, relaying, home trust.Province = "310000", "330000", "440000"
+	asking   trust.Province = "310000"
+	relaying trust.Province = "330000"
+	home     trust.Province = "440000"
 
 	name    = "欧阳示例甲"
 	number  = "990000198711230466" // not that of the examples, which are part of the program
@@ -135,7 +137,9 @@ func (v visit) until(what string, done func() bool) {
 
 func (v visit) ask(q api.Query, want query.Outcome) api.Answer {
 	v.Helper()
-	q.Province, q.Purpose, q.Clerk = home, purpose, clerk
+	q.Province = home
+	q.Purpose = purpose
+	q.Clerk = clerk
 	a, err := v.counter.Client.Query(v.ctx, v.requester.Token, q)
 	if err != nil || a.Outcome != want {
 		v.Fatalf("%s = %s %s, %v, want %s", q.Operation, a.Outcome, a.Reason, err, want)

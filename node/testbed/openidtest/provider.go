@@ -54,7 +54,8 @@ func Start(t testing.TB) *Provider {
 			mux.ServeHTTP(w, r)
 			return
 		}
-		usual, body := httptest.NewRecorder(), map[string]any{}
+		usual := httptest.NewRecorder()
+		body := map[string]any{}
 		mux.ServeHTTP(usual, r)
 		_ = json.Unmarshal(usual.Body.Bytes(), &body) // an error has no JSON
 		w.Header().Set("Content-Type", "application/json")
@@ -103,7 +104,8 @@ func (p *Provider) Approve(request url.Values) url.Values {
 }
 
 func (p *Provider) redeem(w http.ResponseWriter, r *http.Request) {
-	code, challenge := r.FormValue("code"), oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier"))
+	code := r.FormValue("code")
+	challenge := oauth2.S256ChallengeFromVerifier(r.FormValue("code_verifier"))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	request := p.codes[code]

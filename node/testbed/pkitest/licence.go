@@ -39,7 +39,8 @@ func (p *PKI) Identifier(l Licence) string {
 // Seal returns the files of a licence that never expires. Their method Zip returns the OFD file.
 func (p *PKI) Seal(l Licence) ofdtest.Files {
 	p.t.Helper()
-	at, own := trust.TimeOf(cmp.Or(l.Sealed, p.now.AddDate(-1, 0, 0))), l.Signer.Certificate
+	at := trust.TimeOf(cmp.Or(l.Sealed, p.now.AddDate(-1, 0, 0)))
+	own := l.Signer.Certificate
 	seal := ofdtest.Seal{Version: 4, Maker: cmp.Or(l.Maker, p.Maker).Holder, Signers: [][]byte{own.Raw}, Created: at, From: at, Until: max(at, own.NotAfter)}
 	value := ofdtest.Value{Form: ofdtest.V4, Signer: l.Signer.Holder, Seal: seal.Make(p.t), Time: at}
 	if l.Stamper != nil {

@@ -71,12 +71,15 @@ const distID = "distid:1234567812345678"
 // has no code, and is in partition 0. Each certificate takes two runs of OpenSSL.
 func New(t ofdtest.T, dir string, o Options) *PKI {
 	t.Helper()
-	o.Province, o.Partitions, o.Base = cmp.Or(o.Province, "310000"), max(o.Partitions, 1), cmp.Or(o.Base, "ou=crl,o=ca,c=cn")
+	o.Province = cmp.Or(o.Province, "310000")
+	o.Partitions = max(o.Partitions, 1)
+	o.Base = cmp.Or(o.Base, "ou=crl,o=ca,c=cn")
 	p := &PKI{Options: o, t: t, now: time.Now().Truncate(time.Second)}
 	var err error
 	p.dir, err = filepath.Abs(dir)
 	p.check(cmp.Or(err, os.MkdirAll(dir, 0o700)))
-	from, until := p.now.AddDate(-10, 0, 0), p.now.AddDate(10, 0, 0)
+	from := p.now.AddDate(-10, 0, 0)
+	until := p.now.AddDate(10, 0, 0)
 	p.Root = p.Issue(Profile{Name: "Test ROOTCA", From: from, Until: until, Extensions: CAExtensions, selfSigned: true})
 	p.CA = p.Issue(Profile{Name: "Test Licensed CA", From: from, Until: until, Extensions: CAExtensions, By: p.Root})
 	p.Maker = p.Issue(Profile{Name: "示例电子印章系统"})
@@ -104,7 +107,9 @@ func (p *PKI) Address(partition int) string {
 // Issue makes a certificate.
 func (p *PKI) Issue(f Profile) *Party {
 	p.t.Helper()
-	f.From, f.Until, f.By = cmp.Or(f.From, p.now.AddDate(-2, 0, 0)), cmp.Or(f.Until, p.now.AddDate(3, 0, 0)), cmp.Or(f.By, p.CA)
+	f.From = cmp.Or(f.From, p.now.AddDate(-2, 0, 0))
+	f.Until = cmp.Or(f.Until, p.now.AddDate(3, 0, 0))
+	f.By = cmp.Or(f.By, p.CA)
 	lines := append([]string{"subjectKeyIdentifier=hash"}, f.Extensions...)
 	if f.Extensions == nil {
 		lines = append(lines, "keyUsage=critical,digitalSignature,nonRepudiation")
@@ -120,7 +125,8 @@ func (p *PKI) Issue(f Profile) *Party {
 	x := &Party{Profile: f, File: name + ".pem", KeyFile: name + ".key"}
 	key := []string{"-newkey", "sm2", "-noenc", "-keyout", x.KeyFile}
 	if f.KeyOf != nil {
-		x.KeyFile, key = f.KeyOf.KeyFile, []string{"-key", f.KeyOf.KeyFile}
+		x.KeyFile = f.KeyOf.KeyFile
+		key = []string{"-key", f.KeyOf.KeyFile}
 	}
 	p.openssl(append([]string{"req", "-new", "-config", os.DevNull, "-utf8", "-subj", "/C=CN/CN=" + f.Name, "-sm3", "-sigopt", distID, "-out", "request"}, key...)...)
 	by := []string{"-selfsign", "-keyfile", x.KeyFile}

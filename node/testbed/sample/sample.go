@@ -97,7 +97,8 @@ func (p *Province) NextNational() []byte {
 func (p *Province) TrustList(number uint64, previous trust.Digest, change func(*list.List)) []byte {
 	own := p.world.Provinces[Code]
 	l := own.DraftList()
-	l.Number, l.Previous = number, previous
+	l.Number = number
+	l.Previous = previous
 	if change != nil {
 		change(l)
 	}
@@ -120,7 +121,8 @@ func (p *Province) publish(ctx context.Context, envelope []byte) error {
 // WaitHead waits until a signed head covers the current national list, trust list and log.
 func (p *Province) WaitHead(ctx context.Context) error {
 	for {
-		changed, v := p.Registry.Changed(), p.Registry.View()
+		changed := p.Registry.Changed()
+		v := p.Registry.View()
 		own := v.Provinces[Code]
 		if own != nil && own.List != nil && own.Head != nil && own.Head.TrustList.Digest == own.List.Digest &&
 			own.Head.Head.Log.Size == own.Log.Size && own.Head.NationalList.Digest == v.National.Digest {

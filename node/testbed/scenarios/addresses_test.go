@@ -25,7 +25,8 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 		}
 		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Authorities: grants}}})
-		seed, police := f.Nodes()[0], f.Provinces[home].Authorities[0]
+		seed := f.Nodes()[0]
+		police := f.Provinces[home].Authorities[0]
 		var want []api.Address
 		for _, n := range f.Nodes() {
 			want = append(want, api.Address{Name: n.Config.Node, URL: n.Client.Base(), Region: string(home)})

@@ -139,7 +139,8 @@ func (g *genuine) anchors(code trust.Province, subject string) []list.Anchor {
 	var anchors []list.Anchor
 	add := func(id string, i int, c *certs.Certificate, subjects ...string) {
 		a := trusttest.BareAnchor(fmt.Sprintf("%s-%03d", id, i), c.Raw)
-		a.CredentialTypes, a.Formats = []string{genuineType}, []string{qrcode.FormatHT1}
+		a.CredentialTypes = []string{genuineType}
+		a.Formats = []string{qrcode.FormatHT1}
 		a.Subjects = append(a.Subjects, subjects...)
 		anchors = append(anchors, a)
 	}

@@ -43,20 +43,27 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	keyServer, keyFile := keyservertest.Start(t), filepath.Join(t.TempDir(), "audit.pem")
+	keyServer := keyservertest.Start(t)
+	keyFile := filepath.Join(t.TempDir(), "audit.pem")
 	key, file := keyServer.Key(keyclient.RoleAudit)
 	reader, _ := keyServer.Key(keyclient.RoleAuditReader)
 	check(os.WriteFile(keyFile, file, 0o600))
 	audited := func(c *config.Config) {
-		c.Keys.Server, c.Keys.Audit = keyServer.Socket, keyFile
+		c.Keys.Server = keyServer.Socket
+		c.Keys.Audit = keyFile
 		c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
 	}
 	f := nodetest.Started(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906", Configure: audited}, {Province: elsewhere}}})
-	n, abroad, token := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Requesters[home].Token
+	n := f.Clusters[0].Nodes[0]
+	abroad := f.Clusters[1].Nodes[0]
+	token := f.Requesters[home].Token
 	check(f.PublishAll(ctx))
 	check(f.WaitLists(ctx, n))
 	check(f.WaitLists(ctx, abroad))
-	const name, number = "示例甲", "990000199001010017"
+	const (
+		name   = "示例甲"
+		number = "990000199001010017"
+	)
 	id, _, err := f.Stores[home].Issue(name, number)
 	check(err)
 	post := func(path, token, body string) {
@@ -67,7 +74,8 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 
 	loginFile := filepath.Join(t.TempDir(), "li.pem")
 	certificate := trusttest.Must(login.Create(loginFile, "li", 1, nodetest.Protector))
-	signer, digest := trusttest.Must(login.Load(loginFile, home, nodetest.Protector)), certificate.Digest().String()
+	signer := trusttest.Must(login.Load(loginFile, home, nodetest.Protector))
+	digest := certificate.Digest().String()
 	var nonces api.Challenge
 	check(json.Unmarshal(trusttest.Must(n.Client.Raw(ctx, "/v1/session/challenge")), &nonces))
 	signed := func(path, signed, sent string) string {

@@ -95,11 +95,15 @@ func countRevocation(t *testing.T, ctx context.Context, p *pair, a *trusttest.Au
 	first := uint64(math.MaxUint64)
 	for document, n := range steps {
 		if sm3.Sum([]byte(document)) == receipt.Digest {
-			w.batchParses, w.batchSignatures = n[probe.Parse], n[probe.Signature]
+			w.batchParses = n[probe.Parse]
+			w.batchSignatures = n[probe.Signature]
 		}
 		h, err := head.ReadPayload([]byte(document))
 		if err == nil && h.Province == province && h.Log.Size > receipt.Position && h.Sequence < first {
-			first, w.headParses, w.headSignatures, w.successions = h.Sequence, n[probe.Parse], n[probe.Signature], n[probe.Succession]
+			first = h.Sequence
+			w.headParses = n[probe.Parse]
+			w.headSignatures = n[probe.Signature]
+			w.successions = n[probe.Succession]
 		}
 	}
 	return w

@@ -36,7 +36,8 @@ func TestCrashedNodeKeepsWhatItAcknowledged(t *testing.T) {
 		check(p.there.Stop())
 		before := revoke()
 		synctest.Wait() // no file changes during the copy
-		data, image := p.here.DataDir(), filepath.Join(t.TempDir(), "data")
+		data := p.here.DataDir()
+		image := filepath.Join(t.TempDir(), "data")
 		check(copyPrivately(data, image), p.here.Stop(), os.RemoveAll(data), os.Rename(image, data))
 
 		check(p.here.Start(), p.there.Start(), nodetest.WaitReady(ctx, p.here), nodetest.WaitReady(ctx, p.there))

@@ -36,8 +36,11 @@ func mountDisk(t *testing.T, flags uintptr) string {
 // A place where a restore would fail is refused from the first check on, and the place that the refusal names works.
 func TestDataOnItsOwnDisk(t *testing.T) {
 	t.Parallel()
-	disk, readOnly, links := mountDisk(t, 0), mountDisk(t, syscall.MS_RDONLY), t.TempDir()
-	elsewhere, good := trusttest.Must(filepath.EvalSymlinks(t.TempDir())), filepath.Join(disk, "data")
+	disk := mountDisk(t, 0)
+	readOnly := mountDisk(t, syscall.MS_RDONLY)
+	links := t.TempDir()
+	elsewhere := trusttest.Must(filepath.EvalSymlinks(t.TempDir()))
+	good := filepath.Join(disk, "data")
 	trusttest.Must(0, errors.Join(os.Symlink(disk, links+"/disk"), os.Symlink(elsewhere, links+"/other"), os.Symlink("absent", links+"/broken")))
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home}}}))

@@ -40,7 +40,8 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 				t.Fatal(err)
 			}
 		}
-		written, stick := t.TempDir(), filepath.Join(t.TempDir(), "stick")
+		written := t.TempDir()
+		stick := filepath.Join(t.TempDir(), "stick")
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{
 				Province:    home,
@@ -51,7 +52,8 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 			},
 			{Province: elsewhere},
 		}})
-		here, police := f.Clusters[0].Nodes[0], f.Provinces[home].Authorities[0]
+		here := f.Clusters[0].Nodes[0]
+		police := f.Provinces[home].Authorities[0]
 		token := trusttest.Must(here.AddOperator("operator"))
 		check(f.PublishAll(ctx), f.WaitLists(ctx, here), f.Clusters[1].Nodes[0].Stop())
 		var backup bytes.Buffer
@@ -75,7 +77,8 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 		here.Client.Close()
 		if newEpoch {
 			n := f.NextNational(func(l *national.List) {
-				l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Size: whole.Log.Size, Root: whole.Log.Root}
+				l.Provinces[0].Epoch = 2
+				l.Provinces[0].LogState = &national.LogState{Size: whole.Log.Size, Root: whole.Log.Root}
 			})
 			check(f.Clusters[0].PublishNational(ctx, n.Raw))
 		}
@@ -91,7 +94,9 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 		}))
 		if newEpoch {
 			first := f.Provinces[home].DraftList()
-			first.Epoch, first.Number, first.Previous = 2, 1, trust.Digest{}
+			first.Epoch = 2
+			first.Number = 1
+			first.Previous = trust.Digest{}
 			check(f.Publish(ctx, first))
 		}
 		check(nodetest.WaitReady(ctx, here))

@@ -40,8 +40,11 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 				},
 			},
 		}})
-		here, there, p := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0], f.Provinces[home]
-		police, token := p.Authorities[0], trusttest.Must(there.AddOperator("operator"))
+		here := f.Clusters[0].Nodes[0]
+		there := f.Clusters[1].Nodes[0]
+		p := f.Provinces[home]
+		police := p.Authorities[0]
+		token := trusttest.Must(there.AddOperator("operator"))
 		check := func(err error) {
 			t.Helper()
 			if err != nil {
@@ -98,11 +101,16 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 		state(2, statuslog.StatusRevoked, verdict.Invalid)
 		check(here.Stop())
 		f.NextNational(func(l *national.List) {
-			l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Root: p.Tree.Root()}
+			l.Provinces[0].Epoch = 2
+			l.Provinces[0].LogState = &national.LogState{Root: p.Tree.Root()}
 		})
 		check(f.Clusters[1].PublishNational(ctx, f.National().Raw))
 		wants(t, "under the old head", judge(t, ctx, there, verdict.Request{Credential: text, AcceptStale: true}), verdict.Indeterminate, verdict.EvidenceUnavailable)
-		next := p.NextList(func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} })
+		next := p.NextList(func(l *list.List) {
+			l.Epoch = 2
+			l.Number = 1
+			l.Previous = trust.Digest{}
+		})
 		check(filestest.NewBase(filestest.Province{National: f.National(), Head: p.NextHead(trust.TimeOf(time.Now()), nil), List: next.Raw}).Write(inbox))
 		inDoubt()
 	})

@@ -17,7 +17,8 @@ func TestFeaturesThatAreOff(t *testing.T) {
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 			Province: home,
 			Configure: func(c *config.Config) {
-				c.Records.Off, c.API.Sharing = true, nil
+				c.Records.Off = true
+				c.API.Sharing = nil
 			},
 		}}})
 		for path, want := range map[string]int{

@@ -81,7 +81,8 @@ func startPairOf(t *testing.T, ctx context.Context, plan nodetest.Plan) *pair {
 	t.Helper()
 	f := nodetest.Ready(t, ctx, plan)
 	p := &pair{Federation: f, here: f.Clusters[0].Nodes[0], there: f.Clusters[1].Nodes[0], lists: f.Provinces[home]}
-	p.hospital, p.police = p.lists.Authorities[0], p.lists.Authorities[1]
+	p.hospital = p.lists.Authorities[0]
+	p.police = p.lists.Authorities[1]
 	p.bureau = f.Provinces[elsewhere].Authorities[0]
 	return p
 }
@@ -145,7 +146,10 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 			{name: "a credential", result: verdict.Valid},
 			{name: "one that its authority's operator speaks for", signer: p.hospital, result: verdict.Valid},
 			{name: "for ever", change: func(c *qrcode.Claims) { c.Expires = 0 }, result: verdict.Valid},
-			{name: "a presentation", change: func(c *qrcode.Claims) { c.Presentation, c.Expires = true, c.Issued.Add(2*time.Hour) }, result: verdict.Valid},
+			{name: "a presentation", change: func(c *qrcode.Claims) {
+				c.Presentation = true
+				c.Expires = c.Issued.Add(2 * time.Hour)
+			}, result: verdict.Valid},
 			{name: "in its last second", in: verdict.Request{ValidAt: now.Add(-10 * time.Minute)}, change: func(c *qrcode.Claims) { c.Expires = now.Add(-10 * time.Minute) }, result: verdict.Valid},
 			{name: "expired", change: func(c *qrcode.Claims) { c.Expires = now.Add(-time.Minute) }, result: verdict.Invalid, code: verdict.Expired},
 			{name: "not yet valid", change: func(c *qrcode.Claims) { c.NotBefore = now.Add(time.Hour) }, result: verdict.Invalid, code: verdict.NotYetValid},
@@ -158,7 +162,9 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 			{
 				name: "in the name of another province's issuer",
 				change: func(c *qrcode.Claims) {
-					c.Province, c.Anchor, c.Authority = elsewhere, p.bureau.ID, p.bureau.Code
+					c.Province = elsewhere
+					c.Anchor = p.bureau.ID
+					c.Authority = p.bureau.Code
 				},
 				result: verdict.Invalid,
 				code:   verdict.IssuerImpersonated,
@@ -266,7 +272,8 @@ func TestStatusTravels(t *testing.T) {
 				t.Fatal(err)
 			}
 			again, err := p.here.Client.PushBatch(ctx, p.police.Token, signed)
-			again.Index, again.Envelope = receipt.Index, receipt.Envelope
+			again.Index = receipt.Index
+			again.Envelope = receipt.Envelope
 			if err != nil || !reflect.DeepEqual(again, receipt) {
 				t.Errorf("PushBatch() of the same bytes = %+v, %v, want the same receipt %+v", again, err, receipt)
 			}
@@ -324,18 +331,23 @@ func TestIssuerWithdrawn(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPair(t, ctx, 1)
-		older, newer := p.police.Claims(), p.police.Claims()
+		older := p.police.Claims()
+		newer := p.police.Claims()
 		newer.Issued = trust.TimeOf(time.Now())
-		oldText, newText := issue(t, p.police, older), issue(t, p.police, newer)
+		oldText := issue(t, p.police, older)
+		newText := issue(t, p.police, newer)
 		becomes(t, ctx, p.there, newText, verdict.Valid, "")
 
 		l := p.lists.DraftList()
 		greedy := trusttest.BareAnchor("greedy", p.police.Certificate.Raw)
-		greedy.CredentialTypes, greedy.Formats = []string{licence, passport}, []string{qrcode.FormatHT1}
+		greedy.CredentialTypes = []string{licence, passport}
+		greedy.Formats = []string{qrcode.FormatHT1}
 		for i := range l.Anchors {
 			if a := &l.Anchors[i]; a.ID == p.police.ID {
 				a.History = append(slices.Clone(a.History), list.Period{Status: a.Status, Since: a.Since})
-				a.Status, a.Since, a.Reason = list.Withdrawn, newer.Issued, "测试"
+				a.Status = list.Withdrawn
+				a.Since = newer.Issued
+				a.Reason = "测试"
 			}
 		}
 		l.Anchors = slices.Insert(l.Anchors, 1, greedy) // after ca
@@ -346,7 +358,8 @@ func TestIssuerWithdrawn(t *testing.T) {
 		wants(t, "issued before", judge(t, ctx, p.there, verdict.Request{Credential: oldText}), verdict.Valid, verdict.AnchorWithdrawnLater)
 
 		over := p.police.Claims()
-		over.Anchor, over.Authority = greedy.ID, greedy.Authority
+		over.Anchor = greedy.ID
+		over.Authority = greedy.Authority
 		wants(t, "under an anchor that asks for too much", judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, over)}), verdict.Indeterminate, verdict.AnchorRefused)
 		hospital := issue(t, p.hospital, p.hospital.Claims())
 		wants(t, "the rest of that list", judge(t, ctx, p.there, verdict.Request{Credential: hospital}), verdict.Valid, "")
@@ -374,7 +387,8 @@ func TestSubjectsDecide(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := p.police.Claims()
-		c.Anchor, c.Authority = "ca", "ca"
+		c.Anchor = "ca"
+		c.Authority = "ca"
 		text, err := qrcode.Encode(c, key, [][]byte{der})
 		if err != nil {
 			t.Fatal(err)
@@ -382,7 +396,8 @@ func TestSubjectsDecide(t *testing.T) {
 		wants(t, "a CA with empty subjects", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Indeterminate, verdict.IssuerNotEnrolled)
 
 		l := p.lists.DraftList()
-		l.Anchors[0].CredentialTypes, l.Anchors[0].Formats = []string{licence}, []string{qrcode.FormatHT1}
+		l.Anchors[0].CredentialTypes = []string{licence}
+		l.Anchors[0].Formats = []string{qrcode.FormatHT1}
 		l.Anchors[0].Subjects = []string{"MA0000002"}
 		if err := p.Publish(ctx, l); err != nil {
 			t.Fatal(err)

@@ -67,7 +67,8 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 			defer response.Body.Close()
 			return response.StatusCode
 		}
-		a, b := report("1.0.0", 0), report("\x1b[2J", next)
+		a := report("1.0.0", 0)
+		b := report("\x1b[2J", next)
 		if a != http.StatusBadRequest || b != http.StatusBadRequest {
 			t.Errorf("reports without a format version and with a bad release = %d, %d, want 400", a, b)
 		}

@@ -76,7 +76,8 @@ func TestADoubtIsNotClearedCheaply(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		w := startTwoIssuers(t, ctx)
-		p, now := w.f.Provinces[home], trust.TimeOf(time.Now())
+		p := w.f.Provinces[home]
+		now := trust.TimeOf(time.Now())
 		stolen, _ := w.a.Issue()
 		older := p.CA.CRL(certs.CRLTemplate{Number: big.NewInt(1), ThisUpdate: now - 600, NextUpdate: now + trusttest.Day})
 		newer := p.CA.CRL(certs.CRLTemplate{
@@ -92,7 +93,8 @@ func TestADoubtIsNotClearedCheaply(t *testing.T) {
 		event := api.Event{Handle: hex.EncodeToString(handle[:]), Status: "revoked"}
 		last := trusttest.Must(w.push(w.b, "revocation", event))
 		w.publish(func(l *list.List) {
-			l.OperatorStatusKeys, l.ApprovalAbove = []list.StatusKey{{Key: p.OperatorKey().Public(), From: last.Position + 1}}, 100
+			l.OperatorStatusKeys = []list.StatusKey{{Key: p.OperatorKey().Public(), From: last.Position + 1}}
+			l.ApprovalAbove = 100
 		})
 
 		trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.b.Token, older))

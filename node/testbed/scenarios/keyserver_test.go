@@ -83,14 +83,17 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 			t.Fatal(err)
 		}
 	}
-	p, server, protector := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: nodes, TLCP: tlcp}), keyservertest.Start(t), nodetest.Protector
+	p := startPairWith(t, ctx, nodetest.ClusterPlan{Nodes: nodes, TLCP: tlcp})
+	server := keyservertest.Start(t)
+	protector := nodetest.Protector
 	protector.KeyServer = server.Client
 	must(p.Close())
 	must(keydir.Import(trusttest.Must(keydir.PlanImport(p.Clusters[0].Dir, "")), protector))
 	keyServers := map[*nodetest.Node]*faultyKeyServer{}
 	for _, n := range p.Clusters[0].Nodes {
 		keyServers[n] = &faultyKeyServer{KeyServer: server.Sibling(t, keyclient.NodeRoles)}
-		n.Config.Keys.PassphraseFile, n.Config.Keys.Server = "", keyServers[n].listen(t)
+		n.Config.Keys.PassphraseFile = ""
+		n.Config.Keys.Server = keyServers[n].listen(t)
 		log := trusttest.Must(os.Create(n.ConfigFile + ".log"))
 		t.Cleanup(func() { log.Close() })
 		n.Logger = slog.New(slog.NewTextHandler(log, nil))
@@ -133,7 +136,9 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 			p, keyServers := startHeld(t, ctx, 1, false)
 			ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 			defer cancel()
-			h, claims, operated := keyServers[p.here], p.police.Claims(), p.hospital.Claims()
+			h := keyServers[p.here]
+			claims := p.police.Claims()
+			operated := p.hospital.Claims()
 			text := issue(t, p.police, claims)
 			h.fault.Store(fault)
 			if fault == "absent" {
@@ -193,7 +198,8 @@ func testHandOver(t *testing.T, tlcp bool) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	awaitHeads(t, ctx, p.here)
-	leader, claims := trusttest.Must(p.Clusters[0].WaitLeader(ctx)), p.police.Claims()
+	leader := trusttest.Must(p.Clusters[0].WaitLeader(ctx))
+	claims := p.police.Claims()
 	keyServers[leader].Stop()
 	trusttest.Must(leader.Client.PushBatch(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))
 	becomes(t, ctx, p.there, issue(t, p.police, claims), verdict.Invalid, verdict.CredentialRevoked)
@@ -205,7 +211,8 @@ func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	awaitHeads(t, ctx, p.here)
-	leader, claims := trusttest.Must(p.Clusters[0].WaitLeader(ctx)), p.police.Claims()
+	leader := trusttest.Must(p.Clusters[0].WaitLeader(ctx))
+	claims := p.police.Claims()
 	for _, h := range keyServers {
 		h.Stop()
 	}

@@ -22,7 +22,8 @@ func TestWithoutLeader(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		p := startPair(t, ctx, 3)
 		nodes := p.Clusters[0].Nodes
-		claims, operated := p.police.Claims(), p.hospital.Claims()
+		claims := p.police.Claims()
+		operated := p.hospital.Claims()
 		text := issue(t, p.police, claims)
 		signed := p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))
 		events := api.Events{Authority: p.hospital.Code, Events: []api.Event{{Handle: hex.EncodeToString(operated.Handle[:]), Status: "revoked"}}}

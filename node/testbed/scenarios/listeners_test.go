@@ -25,23 +25,31 @@ var thisMachine = tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}
 
 func TestTLCPListeners(t *testing.T) {
 	ca := tlcpcerttest.New(t)
-	pair, console, monitor := ca.Issue(t, thisMachine), freeports.Address(), freeports.Address()
+	pair := ca.Issue(t, thisMachine)
+	console := freeports.Address()
+	monitor := freeports.Address()
 	plan := nodetest.ClusterPlan{
 		Province: home,
 		Configure: func(c *config.Config) {
-			c.API.TLCP, c.API.Monitor, c.API.Allow = &pair, monitor, []string{"127.0.0.1/32"}
+			c.API.TLCP = &pair
+			c.API.Monitor = monitor
+			c.API.Allow = []string{"127.0.0.1/32"}
 			c.API.Console = &config.Console{Listen: console, TLCP: new(pair), RequireClientCertificate: true}
 		},
 	}
 	nodes, token := startPlanWithOperator(t, nodetest.Plan{Sockets: true, Clusters: []nodetest.ClusterPlan{plan}})
-	api, files := nodes[0].API(), ca.Open(t, tlcpcert.Subject{Name: "officer", Client: true})
+	api := nodes[0].API()
+	files := ca.Open(t, tlcpcert.Subject{Name: "officer", Client: true})
 	over := func(identity func() *tlcp.Identity) *http.Transport {
 		transport := &http.Transport{}
 		tlcp.ConfigureTransport(transport, &tlcp.Config{Identity: identity, Authorities: files.Authorities})
 		return transport
 	}
-	officer, anonymous, stranger := over(files.Identity), over(nil), over(tlcpcerttest.New(t).Open(t, thisMachine).Identity)
-	outside, ordinary := over(files.Identity), &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	officer := over(files.Identity)
+	anonymous := over(nil)
+	stranger := over(tlcpcerttest.New(t).Open(t, thisMachine).Identity)
+	outside := over(files.Identity)
+	ordinary := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	outside.DialContext = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}).DialContext
 	const refused = 0
 	for i, tt := range []struct {
@@ -67,10 +75,12 @@ func TestTLCPListeners(t *testing.T) {
 		{ordinary, "http://" + monitor + "/v1/session", 404, ""},
 		{ordinary, "http://" + monitor + "/console/", 404, ""},
 	} {
-		status, body := refused, []byte(nil)
+		status := refused
+		body := []byte(nil)
 		resp, err := (&http.Client{Transport: tt.via}).Get(tt.url)
 		if err == nil {
-			status, body = resp.StatusCode, trusttest.Must(io.ReadAll(resp.Body))
+			status = resp.StatusCode
+			body = trusttest.Must(io.ReadAll(resp.Body))
 			resp.Body.Close()
 		}
 		if status != tt.status || !strings.Contains(string(body), tt.text) {

@@ -28,7 +28,8 @@ func TestLoginByTLCP(t *testing.T) {
 				c.API.TLCP = new(ca.Issue(t, tlcpcert.Subject{Name: "api", Hosts: []string{"127.0.0.1"}}))
 			},
 		})
-		pair, transport := ca.Open(t, tlcpcert.Subject{Name: "li", Client: true}), &http.Transport{DialContext: nodes[0].Host.Network.DialContext}
+		pair := ca.Open(t, tlcpcert.Subject{Name: "li", Client: true})
+		transport := &http.Transport{DialContext: nodes[0].Host.Network.DialContext}
 		tlcp.ConfigureTransport(transport, pair.ClientConfig())
 		defer transport.CloseIdleConnections()
 		signIn := func(want string, header ...string) {

@@ -82,7 +82,8 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		w := &world{f, t, ctx, f.Nodes()[0], f.Provinces["310000"].Authorities[0]}
 		var hung atomic.Bool
 		proxy := httputil.NewSingleHostReverseProxy(trusttest.Must(url.Parse(w.node.URL())))
-		proxy.Transport, proxy.ErrorLog = w.HTTP.Transport, log.New(io.Discard, "", 0)
+		proxy.Transport = w.HTTP.Transport
+		proxy.ErrorLog = log.New(io.Discard, "", 0)
 		proxy.ModifyResponse = func(r *http.Response) error {
 			if hung.Load() {
 				<-r.Request.Context().Done()
@@ -99,7 +100,8 @@ func TestMirrorWhoseUpstreamHangs(t *testing.T) {
 		far := w.mirror("far", nil, near.URL())
 		valid, handle := w.police.Issue()
 		fresh := func(m *nodetest.Node) bool {
-			v, status := w.judge(m, valid), trusttest.Must(m.Client.Status(w.ctx, "310000", hex.EncodeToString(handle[:])))
+			v := w.judge(m, valid)
+			status := trusttest.Must(m.Client.Status(w.ctx, "310000", hex.EncodeToString(handle[:])))
 			self := trusttest.Must(m.Client.Addresses(w.ctx)).Self
 			if v.Result != verdict.Valid || v.NotFresh == self.Fresh || status.NotFresh == self.Fresh {
 				t.Fatalf("%s says %+v, %+v and %+v, want valid and the same freshness in all", m.Name, v, status, self)

@@ -31,7 +31,10 @@ func TestRevocationPassesADirectory(t *testing.T) {
 			Province:    "310000",
 			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
 		}}})
-		home, police, out, in := f.Nodes()[0], f.Provinces["310000"].Authorities[0], t.TempDir(), t.TempDir()
+		home := f.Nodes()[0]
+		police := f.Provinces["310000"].Authorities[0]
+		out := t.TempDir()
+		in := t.TempDir()
 		gate := filestest.NewGate(filestest.GateConfig{From: out, To: in})
 		web := f.Network.Server(http.StripPrefix(files.Path, http.FileServer(http.Dir(out))))
 		web.Start()
@@ -42,7 +45,8 @@ func TestRevocationPassesADirectory(t *testing.T) {
 			return m
 		}
 		start("outer", out, home.URL())
-		inner, served := start("inner", "", in), start("served", "", web.URL)
+		inner := start("inner", "", in)
+		served := start("served", "", web.URL)
 		code, handle := police.Issue()
 		becomes := func(want verdict.Result) {
 			t.Helper()
@@ -61,7 +65,8 @@ func TestRevocationPassesADirectory(t *testing.T) {
 		}
 		becomes(verdict.Valid)
 		feed := client.Feed{Client: inner.Client, Province: "310000"}
-		next, event := trusttest.Must(feed.Page(ctx, "", 0)).Next, trusttest.Event(handle, statuslog.StatusRevoked)
+		next := trusttest.Must(feed.Page(ctx, "", 0)).Next
+		event := trusttest.Event(handle, statuslog.StatusRevoked)
 		trusttest.Must(home.Client.PushBatch(ctx, police.Token, police.NextBatch(event)))
 		becomes(verdict.Invalid)
 		page, err := feed.Page(ctx, next, 0)

@@ -36,7 +36,10 @@ func newLoneWorld(t *testing.T, ctx context.Context) *loneWorld {
 	w.token = trusttest.Must(w.node.AddOperator("operator"))
 	file := filepath.Join(t.TempDir(), "city.token")
 	w.must(os.WriteFile(file, []byte(trusttest.Must(w.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "city", Region: "310100"}))), 0o600))
-	w.city = w.mirror("city", func(m *nodetest.Node) { m.Config.Mirror.Home, m.Config.Mirror.TokenFile = []string{w.node.URL()}, file }, w.node.URL())
+	w.city = w.mirror("city", func(m *nodetest.Node) {
+		m.Config.Mirror.Home = []string{w.node.URL()}
+		m.Config.Mirror.TokenFile = file
+	}, w.node.URL())
 	trusttest.Must(w.node.Client.Snapshot(ctx, w.token, &w.backup))
 	return w
 }
@@ -133,7 +136,8 @@ func TestRecoveryNamesAMirrorBeyondThePinnedLog(t *testing.T) {
 		w.await(w.city, w.revoked(), verdict.CredentialRevoked)
 		w.must(w.city.Stop()) // until the cluster has the national list
 		w.NextNational(func(l *national.List) {
-			l.Provinces[0].Epoch, l.Provinces[0].LogState = 2, &national.LogState{Size: pinned.Size, Root: pinned.Root}
+			l.Provinces[0].Epoch = 2
+			l.Provinces[0].LogState = &national.LogState{Size: pinned.Size, Root: pinned.Root}
 		})
 		missed := w.restore(func() error { return w.PublishNational(ctx) }, w.city.Start)
 		if !slices.Equal(missed, []string{"city"}) {

@@ -117,8 +117,10 @@ func TestChain(t *testing.T) {
 		for _, code := range []string{valid, revoked, valid[:len(valid)-3] + "000", "no code"} {
 			var got, want []byte
 			w.must(nodetest.Until(w.ctx, "both judge in one second and by one head", func() (bool, error) {
-				a, b := w.judge(far, code), w.judge(w.node, code)
-				got, want = trusttest.Must(strictjson.Marshal(a)), trusttest.Must(strictjson.Marshal(b))
+				a := w.judge(far, code)
+				b := w.judge(w.node, code)
+				got = trusttest.Must(strictjson.Marshal(a))
+				want = trusttest.Must(strictjson.Marshal(b))
 				return a.EvaluatedAt == b.EvaluatedAt && reflect.DeepEqual(a.Evidence, b.Evidence), nil
 			}))
 			if string(got) != string(want) {
@@ -161,7 +163,8 @@ func TestCutOff(t *testing.T) {
 		w.await(m, revoked, verdict.CredentialRevoked)
 		w.must(errors.Join(w.node.Stop(), m.Stop(), m.Start()))
 		w.must(m.Ready(w.ctx))
-		a, b := w.judge(m, valid), w.judge(m, revoked)
+		a := w.judge(m, valid)
+		b := w.judge(m, revoked)
 		if a.Result != verdict.Valid || b.Result != verdict.Invalid {
 			t.Errorf("after a restart the verdicts are %s and %s, want valid and invalid", a.Result, b.Result)
 		}

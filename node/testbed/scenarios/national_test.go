@@ -25,7 +25,8 @@ func TestPinnedListIsAccepted(t *testing.T) {
 			trusttest.Must(0, os.MkdirAll(dir, 0o700))
 			trusttest.Must(0, os.WriteFile(filepath.Join(dir, config.NationalFile), list, 0o600))
 		}
-		n, pinned := f.Nodes()[0], f.National().Raw
+		n := f.Nodes()[0]
+		pinned := f.National().Raw
 		put(n, f.NextNational(nil).Raw)
 		_, err := node.Check(trusttest.Must(config.Load(n.ConfigFile)))
 		if err == nil || !strings.Contains(err.Error(), "nationalPin") {

@@ -36,9 +36,11 @@ type officer struct {
 
 // call returns "ok" or the code of the problem. It uses GET if in is nil, and repeats the request while the cluster is unavailable.
 func (o officer) call(path string, in, out any) string {
-	method, body := http.MethodGet, []byte(nil)
+	method := http.MethodGet
+	body := []byte(nil)
 	if in != nil {
-		method, body = http.MethodPost, trusttest.Must(strictjson.Marshal(in))
+		method = http.MethodPost
+		body = trusttest.Must(strictjson.Marshal(in))
 	}
 	problem := api.Problem{}
 	o.until(path+" is available", func() bool {
@@ -56,7 +58,8 @@ func (o officer) call(path string, in, out any) string {
 		defer resp.Body.Close()
 		into := any(&problem)
 		if resp.StatusCode == http.StatusOK {
-			problem.Code, into = "ok", &out
+			problem.Code = "ok"
+			into = &out
 		}
 		if err := json.NewDecoder(resp.Body).Decode(into); err != nil {
 			o.t.Errorf("%s: %v", path, err)
@@ -112,7 +115,8 @@ func TestOfficers(t *testing.T) {
 			},
 			{Province: elsewhere},
 		}})
-		nodes, authorities := f.Clusters[0].Nodes, f.Provinces[home].Authorities
+		nodes := f.Clusters[0].Nodes
+		authorities := f.Provinces[home].Authorities
 		add := func(name string, n *nodetest.Node) officer {
 			return officer{t, n, trusttest.Must(n.AddToken(access.Principal{Name: name, Authority: authorities[0].Code}))}
 		}

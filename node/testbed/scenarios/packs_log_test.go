@@ -39,7 +39,9 @@ func TestPacksFollowTheLog(t *testing.T) {
 		}
 		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}, {ID: "trade", Types: []string{"permit"}}}
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}})
-		n, police, trade := f.Nodes()[0], f.Provinces["310000"].Authorities[0], f.Provinces["310000"].Authorities[1]
+		n := f.Nodes()[0]
+		police := f.Provinces["310000"].Authorities[0]
+		trade := f.Provinces["310000"].Authorities[1]
 		push := func(a *trusttest.Authority, events ...statuslog.Event) {
 			trusttest.Must(n.Client.PushBatch(ctx, a.Token, a.NextBatch(events...)))
 		}

@@ -37,15 +37,20 @@ func TestTheftInAnotherProvinceReachesThePack(t *testing.T) {
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{Province: home, Authorities: grants}, {Province: elsewhere, Authorities: grants[:1]},
 		}})
-		n, police := f.Clusters[0].Nodes[0], f.Provinces[home].Authorities[0]
+		n := f.Clusters[0].Nodes[0]
+		police := f.Provinces[home].Authorities[0]
 		text, _ := police.Issue()
 		other, _ := f.Provinces[home].Authorities[1].Issue()
 		if v := judgeOffline(t, n, text, 0); v.Result != verdict.Valid {
 			t.Fatalf("before the theft: %s %v, want valid", v.Result, v.Reasons)
 		}
-		own, l := f.Provinces[home].DraftList(), f.Provinces[elsewhere].DraftList()
+		own := f.Provinces[home].DraftList()
+		l := f.Provinces[elsewhere].DraftList()
 		stolen := own.Anchors[slices.IndexFunc(own.Anchors, func(a list.Anchor) bool { return a.ID == "police" })]
-		stolen.ID, stolen.StatusKeys, stolen.CompromisedSince, stolen.LastTrustedIndex = "shared", nil, f.Now()-1000, new(uint64)
+		stolen.ID = "shared"
+		stolen.StatusKeys = nil
+		stolen.CompromisedSince = f.Now() - 1000
+		stolen.LastTrustedIndex = new(uint64)
 		l.Anchors = append(l.Anchors, stolen)
 		if err := f.Publish(ctx, l); err != nil {
 			t.Fatal(err)
@@ -69,7 +74,8 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 		}
 		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: grants}}})
-		n, police := f.Nodes()[0], f.Provinces[home].Authorities[0]
+		n := f.Nodes()[0]
+		police := f.Provinces[home].Authorities[0]
 		text, _ := police.Issue()
 		hold := []certs.RevokedEntry{{SerialDER: police.Certificate.SerialDER, Revoked: f.Now() - 100, Reason: certs.CertificateHold}}
 		for i, entries := range [][]certs.RevokedEntry{nil, hold, nil} {

@@ -111,7 +111,9 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 			}, {Province: elsewhere}},
 		})
 		trusttest.Must(0, f.PublishAll(ctx))
-		l, nodes, store := &loss{t: t, f: f}, f.Clusters[0].Nodes, f.Stores[home]
+		l := &loss{t: t, f: f}
+		nodes := f.Clusters[0].Nodes
+		store := f.Stores[home]
 		id, _, err := store.Issue("示例甲", "990000199001010017")
 		trusttest.Must(0, err)
 		for _, n := range nodes {
@@ -149,7 +151,8 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 
 		operator := trusttest.Must(f.Clusters[0].Nodes[0].AddOperator("remover"))
 		time.Sleep(time.Minute) // fake time: the gap of the restore is past
-		change, removed := api.MemberChange{ID: nodes[2].Config.Node}, trust.TimeOf(time.Now())
+		change := api.MemberChange{ID: nodes[2].Config.Node}
+		removed := trust.TimeOf(time.Now())
 		if err := nodes[0].Client.ChangeMember(ctx, operator, "remove", change); err == nil || !strings.Contains(err.Error(), "--lose-records") {
 			t.Fatalf("removal = %v, want a refusal that names the flag", err)
 		}

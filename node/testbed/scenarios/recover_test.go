@@ -30,7 +30,8 @@ func TestRecoveringACluster(t *testing.T) {
 		group.Go(func() { l.load(load) })
 		l.until(ctx, "load that others hold", func() bool { return l.heldByOthers(ctx) >= 20 })
 
-		last, lost := f.Clusters[0].Nodes[0], f.Clusters[0].Nodes[1:]
+		last := f.Clusters[0].Nodes[0]
+		lost := f.Clusters[0].Nodes[1:]
 		var stopping sync.WaitGroup
 		for _, n := range lost {
 			stopping.Go(func() { _ = n.Stop() })

@@ -60,11 +60,18 @@ func stableState(t *testing.T, ctx context.Context, n *nodetest.Node) api.NodeSt
 	if err != nil {
 		t.Fatal(err)
 	}
-	state.Applied, state.Connected, state.Leader, state.Leading = 0, 0, "", false
+	state.Applied = 0
+	state.Connected = 0
+	state.Leader = ""
+	state.Leading = false
 	state.Deadlines = nil // heads are renewed automatically
 	for i := range state.Provinces {
 		p := &state.Provinces[i]
-		p.Sequence, p.Issued, p.AgeSeconds, p.Source, p.LastError = 0, 0, 0, "", ""
+		p.Sequence = 0
+		p.Issued = 0
+		p.AgeSeconds = 0
+		p.Source = ""
+		p.LastError = ""
 	}
 	return state
 }
@@ -102,7 +109,9 @@ func TestBatchesRefused(t *testing.T) {
 				return err
 			}
 		}
-		police, key, stranger := p.police.Token, p.police.StatusKey, newKey(t)
+		police := p.police.Token
+		key := p.police.StatusKey
+		stranger := newKey(t)
 		raw := func(n *nodetest.Node, token, kind string, body []byte) func() error {
 			return func() error { return post(ctx, n, "/v1/status-batches", token, kind, body) }
 		}
@@ -212,8 +221,14 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 	}
 	first := `"formatVersion":1`
 	refused(t, ctx, p, []refusal{
-		{"a lower number", publish(p.here, key, func(l *list.List) { l.Number, l.Previous = 1, trust.Digest{} }), 409, "rollback"},
-		{"another list under the number in force", publish(p.here, key, func(l *list.List) { l.Number, l.Previous = 2, trust.Digest{1} }), 409, "equivocation"},
+		{"a lower number", publish(p.here, key, func(l *list.List) {
+			l.Number = 1
+			l.Previous = trust.Digest{}
+		}), 409, "rollback"},
+		{"another list under the number in force", publish(p.here, key, func(l *list.List) {
+			l.Number = 2
+			l.Previous = trust.Digest{1}
+		}), 409, "equivocation"},
 		{"another list before it", publish(p.here, key, func(l *list.List) { l.Previous = trust.Digest{1} }), 409, "wrong-succession"},
 		{"an earlier time", publish(p.here, key, func(l *list.List) { l.Issued = l.Issued.Add(-time.Hour) }), 409, "rollback"},
 		{"an hour in the future", publish(p.here, key, func(l *list.List) { l.Issued = l.Issued.Add(time.Hour) }), 422, "from-future"},
@@ -240,7 +255,8 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 	publish := func(keys []*sm2sig.PrivateKey, change func(l *national.List)) func() error {
 		return func() error {
 			l := in.List
-			l.Sequence, l.Previous = l.Sequence+1, in.Digest
+			l.Sequence = l.Sequence + 1
+			l.Previous = in.Digest
 			if change != nil {
 				change(&l)
 			}
@@ -253,7 +269,8 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 		}
 	}
 	next := in.List
-	next.Sequence, next.Previous = 2, in.Digest
+	next.Sequence = 2
+	next.Previous = in.Digest
 	payload, err := next.Payload()
 	if err != nil {
 		t.Fatal(err)

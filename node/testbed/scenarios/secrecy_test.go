@@ -40,7 +40,11 @@ func TestStrayCodes(t *testing.T) {
 	site := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the code's address was opened") }))
 	defer site.Close()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		const counter, secret, number = trust.Province("440000"), "5EC7E7A0B1C2D3E4", "904417260538"
+		const (
+			counter = trust.Province("440000")
+			secret  = "5EC7E7A0B1C2D3E4"
+			number  = "904417260538"
+		)
 		network := memnet.New()
 		var mu sync.Mutex
 		received := map[trust.Province][]string{}
@@ -73,7 +77,8 @@ func TestStrayCodes(t *testing.T) {
 		})
 		rival := resolver(elsewhere, pattern.Pattern{ID: "any", Name: "号码", MinLength: 12, MaxLength: pattern.MaxBare, Alphabet: pattern.Text, Kind: pattern.Live})
 
-		logs, reader := trusttest.Must(os.Create(filepath.Join(t.TempDir(), "log"))), trusttest.NewKey()
+		logs := trusttest.Must(os.Create(filepath.Join(t.TempDir(), "log")))
+		reader := trusttest.NewKey()
 		defer logs.Close()
 		plan := nodetest.Plan{Network: network, Queries: true, Logger: slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 		for _, r := range []*nodetest.Resolver{{Province: counter}, owner, rival} {
@@ -81,7 +86,8 @@ func TestStrayCodes(t *testing.T) {
 				Province:   r.Province,
 				SubjectKey: true,
 				Configure: func(c *config.Config) {
-					c.Keys.Audit, c.Audit = c.Keys.Operator, config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
+					c.Keys.Audit = c.Keys.Operator
+					c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
 					if r.Called != nil {
 						r.Configure(c)
 					}

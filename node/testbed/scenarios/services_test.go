@@ -29,7 +29,10 @@ func TestServicesInACluster(t *testing.T) {
 		}
 		f := nodetest.Started(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Store: "gbt36906"}, {Province: elsewhere}}})
 		check(f.PublishAll(ctx))
-		nodes, abroad, s, hall := f.Clusters[0].Nodes, f.Clusters[1].Nodes[0], f.Stores[home], f.Requesters[home].Token
+		nodes := f.Clusters[0].Nodes
+		abroad := f.Clusters[1].Nodes[0]
+		s := f.Stores[home]
+		hall := f.Requesters[home].Token
 		for _, n := range append([]*nodetest.Node{abroad}, nodes...) {
 			check(f.WaitLists(ctx, n))
 		}
@@ -54,7 +57,8 @@ func TestServicesInACluster(t *testing.T) {
 		q.Consent.ID = trusttest.Must(nodes[1].Client.Consents(ctx, s.HoldersToken, "")).Consents[0].ID
 		check(nodes[2].Client.DecideConsent(ctx, s.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
 		q.HolderCode = trusttest.Must(nodes[0].Client.Query(ctx, hall, q)).Consent.Grants[0].HolderCode
-		q.Operation, q.Consent = query.Copy, query.ConsentRequest{}
+		q.Operation = query.Copy
+		q.Consent = query.ConsentRequest{}
 		results := make([]string, len(nodes))
 		var group sync.WaitGroup
 		for i, n := range nodes {
@@ -92,7 +96,8 @@ func TestChangedRightAppliesWithoutARestart(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906"}}})
-		n, person := f.Clusters[0].Nodes[0], api.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}
+		n := f.Clusters[0].Nodes[0]
+		person := api.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}
 		if _, _, err := f.Stores[home].Issue(person.Name, person.Number); err != nil {
 			t.Fatal(err)
 		}

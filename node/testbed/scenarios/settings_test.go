@@ -42,7 +42,8 @@ func manage(t *testing.T, size int, test func(*managed)) {
 		f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: size}}}))
 		m := &managed{T: t, Federation: f, ctx: ctx, nodes: f.Nodes()}
 		t.Cleanup(func() { m.must(f.Close()) })
-		m.duty, m.leaver = trusttest.Must(m.nodes[0].AddOperator("duty")), trusttest.Must(m.nodes[0].AddOperator("leaver"))
+		m.duty = trusttest.Must(m.nodes[0].AddOperator("duty"))
+		m.leaver = trusttest.Must(m.nodes[0].AddOperator("leaver"))
 		test(m)
 	})
 }
@@ -128,7 +129,9 @@ func TestRemovedTokenIsRefusedEverywhere(t *testing.T) {
 
 func TestRemovedCertificateCanBeEnrolledAgain(t *testing.T) {
 	manage(t, 1, func(m *managed) {
-		n, file, li := m.nodes[0], filepath.Join(m.TempDir(), "li.pem"), access.Principal{Name: "li", Role: access.RoleOperator}
+		n := m.nodes[0]
+		file := filepath.Join(m.TempDir(), "li.pem")
+		li := access.Principal{Name: "li", Role: access.RoleOperator}
 		certificate := trusttest.Must(login.Create(file, "li", 1, nodetest.Protector))
 		m.must(n.Enrol(li, certificate))
 		m.settle()
@@ -160,7 +163,8 @@ func TestSettingsWithoutAQuorum(t *testing.T) {
 func TestRefusedSettings(t *testing.T) {
 	manage(t, 1, func(m *managed) {
 		m.settle()
-		n, before := m.nodes[0], m.state(m.nodes[0]).InForce
+		n := m.nodes[0]
+		before := m.state(m.nodes[0]).InForce
 		next := func(change func(*settings.Document)) []byte {
 			return m.signed(func(d *settings.Document) {
 				d.Number++
@@ -199,7 +203,10 @@ func TestStolenSettingsKeyIsReplaced(t *testing.T) {
 	manage(t, 1, func(m *managed) {
 		m.settle()
 		n := m.nodes[0]
-		trusttest.Must(n.Client.PublishSettings(m.ctx, m.signed(func(d *settings.Document) { d.Number, d.Access = 1<<53-1, nil })))
+		trusttest.Must(n.Client.PublishSettings(m.ctx, m.signed(func(d *settings.Document) {
+			d.Number = 1<<53 - 1
+			d.Access = nil
+		})))
 		m.wantToken("under the thief's document", m.duty, false, n)
 		n.Settings.Key = trusttest.NewKey()
 		m.must(n.Stop(), n.PublishSettings(), n.Configure())
@@ -211,8 +218,10 @@ func TestStolenSettingsKeyIsReplaced(t *testing.T) {
 func TestSharedSettingsApplyOrWait(t *testing.T) {
 	manage(t, 2, func(m *managed) {
 		m.settle()
-		n, other := m.nodes[0], m.nodes[1]
-		n.Config.API.MachineTokensOnly, n.Config.Records.Off = true, true
+		n := m.nodes[0]
+		other := m.nodes[1]
+		n.Config.API.MachineTokensOnly = true
+		n.Config.Records.Off = true
 		m.must(n.PublishSettings())
 		m.wantToken("with machineTokensOnly", m.duty, false, m.nodes...)
 		got := m.state(n).Waiting("node-1")
@@ -279,11 +288,14 @@ func TestRestoreWithoutACopyIsReported(t *testing.T) {
 
 func TestMirrorFollowsTheSettings(t *testing.T) {
 	manage(t, 1, func(m *managed) {
-		n, file := m.nodes[0], filepath.Join(m.TempDir(), "token")
+		n := m.nodes[0]
+		file := filepath.Join(m.TempDir(), "token")
 		m.must(os.WriteFile(file, []byte(trusttest.Must(n.AddToken(access.Principal{Name: "city", Role: access.RoleMirror, Region: "310100"}))), 0o600))
 		m.settle()
 		city := trusttest.Must(m.StartMirror("city", func(c *nodetest.Node) {
-			c.Config.Mirror.Home, c.Config.Mirror.TokenFile, c.Config.API.Followers = []string{n.URL()}, file, &[]string{}
+			c.Config.Mirror.Home = []string{n.URL()}
+			c.Config.Mirror.TokenFile = file
+			c.Config.API.Followers = &[]string{}
 		}, n.URL()))
 		m.Cleanup(func() { m.must(city.Stop()) })
 		knows := func(token string) bool {

@@ -28,7 +28,8 @@ import (
 // The officer's key is in a key server, which has a real socket. So the test runs on the real clock.
 func TestSignedRequestsInACluster(t *testing.T) {
 	nodes, _ := startWithOperator(t, nodetest.ClusterPlan{Province: home, Nodes: 2})
-	file, protector := filepath.Join(t.TempDir(), "li.pem"), keyfile.Protector{KeyServer: keyservertest.Start(t).Client}
+	file := filepath.Join(t.TempDir(), "li.pem")
+	protector := keyfile.Protector{KeyServer: keyservertest.Start(t).Client}
 	certificate := trusttest.Must(login.Create(file, "li", 1, protector))
 	if err := nodes[0].Enrol(access.Principal{Name: "li", Role: access.RoleOperator}, certificate); err != nil {
 		t.Fatal(err)
@@ -36,14 +37,18 @@ func TestSignedRequestsInACluster(t *testing.T) {
 	signer := trusttest.Must(login.Load(file, home, protector))
 	var first api.Challenge
 	_ = json.Unmarshal(trusttest.Must(nodes[0].Client.Raw(t.Context(), "/v1/session/challenge")), &first)
-	const write, body = "/v1/cluster/join-tokens", `{"seconds":60}`
+	const (
+		write = "/v1/cluster/join-tokens"
+		body  = `{"seconds":60}`
+	)
 	sign := func(path string) http.Header {
 		r := trusttest.Must(http.NewRequest(http.MethodPost, path, nil))
 		return trusttest.Must(r.Header, signer.Sign(r, []byte(body), first.Challenge, time.Now()))
 	}
 	post := func(n *nodetest.Node, path string, header http.Header, body, want string) error {
 		r := trusttest.Must(http.NewRequest(http.MethodPost, n.Client.Base()+path, strings.NewReader(body)))
-		r.Header, r.Close = header, true
+		r.Header = header
+		r.Close = true
 		resp := trusttest.Must(n.HTTP.Do(r))
 		defer resp.Body.Close()
 		if got, _ := io.ReadAll(resp.Body); !bytes.Contains(got, []byte(want)) {

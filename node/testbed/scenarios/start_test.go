@@ -37,7 +37,8 @@ func TestStartRefused(t *testing.T) {
 		}
 	})
 	// Both nodes have a data directory, and the other one is running.
-	n, other := f.Clusters[0].Nodes[0], f.Clusters[1].Nodes[0]
+	n := f.Clusters[0].Nodes[0]
+	other := f.Clusters[1].Nodes[0]
 	if err := errors.Join(n.Start(), other.Start(), n.Stop()); err != nil {
 		t.Fatal(err)
 	}

@@ -59,7 +59,9 @@ func TestEncryptingACluster(t *testing.T) {
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{Province: home, Nodes: 3, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}, Operated: true}}},
 		}})
-		nodes, police, key := f.Nodes(), f.Provinces[home].Authorities[0], filepath.Join(t.TempDir(), "storage.pem")
+		nodes := f.Nodes()
+		police := f.Provinces[home].Authorities[0]
+		key := filepath.Join(t.TempDir(), "storage.pem")
 		first := nodes[0]
 		trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, nodetest.Protector))
 		o := officers{T: t, authority: police, li: officer{t, first, trusttest.Must(first.AddToken(access.Principal{Name: name, Authority: police.Code}))}}
@@ -68,7 +70,8 @@ func TestEncryptingACluster(t *testing.T) {
 		code, handle := police.Issue()
 		var h api.History
 		o.li.want("ok", "credentials/history", api.HistoryRequest{Handle: hex.EncodeToString(handle[:])}, &h)
-		subject, records := string(h.Subject[:row.SubjectSize]), filepath.Join(first.DataDir(), "records")
+		subject := string(h.Subject[:row.SubjectSize])
+		records := filepath.Join(first.DataDir(), "records")
 		work := func() string {
 			o.li.until("a verdict", func() bool {
 				v, err := first.Client.Verify(ctx, verdict.Request{Credential: code})
@@ -136,12 +139,14 @@ func TestEncryptingACluster(t *testing.T) {
 // Without its key server a node writes backups but does not start, and it keeps its data. The key server has a real socket, so the test
 // runs on the real clock.
 func TestStorageOutlivesTheKeyServer(t *testing.T) {
-	h, key := keyservertest.Start(t), filepath.Join(t.TempDir(), "storage.pem")
+	h := keyservertest.Start(t)
+	key := filepath.Join(t.TempDir(), "storage.pem")
 	trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, keyfile.Protector{KeyServer: h.Client}))
 	n := nodetest.Started(t, t.Context(), nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 		Province: home,
 		Configure: func(c *config.Config) {
-			c.Keys.Server, c.Keys.Storage = h.Socket, []string{key}
+			c.Keys.Server = h.Socket
+			c.Keys.Storage = []string{key}
 		},
 	}}}).Nodes()[0]
 	token := trusttest.Must(n.AddOperator("backup"))

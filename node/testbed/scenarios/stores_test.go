@@ -33,7 +33,8 @@ func (n *numbering) Find(ctx context.Context, r adapter.FindRequest) (adapter.Fo
 		return adapter.Found{}, adapter.ErrRefused
 	}
 	if r.LocalNumber == n.number {
-		r.Identifier, r.LocalNumber = n.id, ""
+		r.Identifier = n.id
+		r.LocalNumber = ""
 	}
 	found, err := n.Adapter.Find(ctx, r)
 	for i := range found.Licences {
@@ -71,14 +72,17 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 			}, {Province: elsewhere}},
 		})
 		check(f.PublishAll(ctx))
-		own, abroad, s := f.Nodes()[0], f.Nodes()[1], f.Stores[home]
+		own := f.Nodes()[0]
+		abroad := f.Nodes()[1]
+		s := f.Stores[home]
 		check(f.WaitLists(ctx, own))
 		check(f.WaitLists(ctx, abroad))
 		id, _, err := s.Issue("示例甲", "990000199001010017")
 		check(err)
 		store := trusttest.Must(upstream.Open(behind, nodetest.Protector))
 		store.DialWith(network.Dial)
-		front.id, front.Adapter = id, store
+		front.id = id
+		front.Adapter = store
 
 		q := api.Query{Operation: query.Copy, Province: home, Type: nodetest.LicenceType, LocalNumber: front.number, Purpose: "示例事项"}
 		until := func(what string, holds func(api.Answer) bool) {
@@ -93,13 +97,16 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 			}
 		}
 		until("the store demands the matter", func(a api.Answer) bool { return a.Reason == "store-refused" })
-		q.Matter, q.Case = query.Matter{Code: "M1"}, "办件 42"
+		q.Matter = query.Matter{Code: "M1"}
+		q.Case = "办件 42"
 		until("a copy arrives", func(a api.Answer) bool { return len(a.File) > 0 })
 
 		local := identifier.LocalName(q.Type, s.Authority.Code, front.number)
 		_, err = own.Client.PushEvents(ctx, s.Authority.Token, api.Events{Authority: s.Authority.Code, Events: []api.Event{{Identifier: local, Status: "revoked"}}})
 		check(err)
-		q.Operation, q.Identifier, q.LocalNumber = query.Status, id, ""
+		q.Operation = query.Status
+		q.Identifier = id
+		q.LocalNumber = ""
 		until("the identifier is revoked too", func(a api.Answer) bool { return a.Status == "revoked" })
 		for _, name := range []string{id, local} {
 			page, err := own.Client.Uses(ctx, s.HoldersToken, api.UsesRequest{Identifier: name})

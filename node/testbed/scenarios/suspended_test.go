@@ -18,7 +18,9 @@ func TestSuspendedProvinceRaisesItsAlert(t *testing.T) {
 		list := p.NextNational(func(l *national.List) {
 			e := &l.Provinces[0]
 			e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})
-			e.Status, e.Since, e.Reason = national.Suspended, l.Issued, "audit"
+			e.Status = national.Suspended
+			e.Since = l.Issued
+			e.Reason = "audit"
 		})
 		if err := p.Clusters[1].PublishNational(ctx, list.Raw); err != nil {
 			t.Fatal(err)

@@ -30,7 +30,8 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, password := filepath.Join(dir, "data"), filepath.Join(dir, "password")
+	data := filepath.Join(dir, "data")
+	password := filepath.Join(dir, "password")
 	create := exec.CommandContext(ctx, initdb, "-D", data, "-U", "hutong", "-E", "UTF8", "--no-locale", "--no-sync", "-A", "scram-sha-256", "--pwfile", password)
 	server := exec.Command(filepath.Join(filepath.Dir(initdb), "postgres"), "-D", data, "-h", "127.0.0.1", "-p", strconv.Itoa(ports[0]), "-k", "",
 		"-F", "-c", "TimeZone=Asia/Shanghai", "-c", "wal_level=minimal", "-c", "max_wal_senders=0")

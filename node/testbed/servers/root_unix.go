@@ -15,7 +15,8 @@ func withoutRoot(dir string, commands ...*exec.Cmd) error {
 		return nil
 	}
 	for _, cmd := range commands {
-		cmd.Dir, cmd.SysProcAttr = dir, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+		cmd.Dir = dir
+		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	}
 	return os.Chown(dir, nobody, nobody)
 }

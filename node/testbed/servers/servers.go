@@ -64,7 +64,8 @@ func run(ctx context.Context, dir string, cmd *exec.Cmd, stop os.Signal, ready f
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	defer log.Close()
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}

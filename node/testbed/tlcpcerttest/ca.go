@@ -52,7 +52,8 @@ func (ca *CA) Open(t testing.TB, s tlcpcert.Subject) *tlcpcert.Files {
 
 // Write writes a pair with new keys to the new files of p. It ignores p.CA.
 func Write(ca *tlcpcert.Authority, s tlcpcert.Subject, p tlcpcert.Paths) error {
-	sign, encrypt := trusttest.Must(sm2sig.Generate(nil)), trusttest.Must(sm2sig.Generate(nil))
+	sign := trusttest.Must(sm2sig.Generate(nil))
+	encrypt := trusttest.Must(sm2sig.Generate(nil))
 	protector := keyfile.Under(Passphrase)
 	protector.Rounds = 1 // the real number would take most of a test's time
 	return errors.Join(

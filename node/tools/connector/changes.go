@@ -32,7 +32,9 @@ func (c *Connector) Apply(ctx context.Context) (out Outcome, _ error) {
 		out, err = c.apply(ctx, in)
 		return err
 	})
-	out.Sent, out.Statuses, out.Overdue = c.total, c.statuses, c.authority != nil && c.authority.Overdue
+	out.Sent = c.total
+	out.Statuses = c.statuses
+	out.Overdue = c.authority != nil && c.authority.Overdue
 	return out, err
 }
 
@@ -41,7 +43,8 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 	if err != nil {
 		return out, err
 	}
-	o.view, out.Rows = c.store.view(), in.count
+	o.view = c.store.view()
+	out.Rows = in.count
 	defer func() { err = errors.Join(err, o.view.close()) }()
 	now := trust.TimeOf(time.Now())
 	var h history // of the row that each passes on

@@ -59,14 +59,22 @@ func readRow(b []byte) (r row, err error) {
 		*set = flags&(1<<i) != 0
 	}
 	r.version = int(flags >> 16 & 0xffff)
-	r.status, r.flaw, r.effective, r.expires = statuslog.Status(number()), Problem(number()), trust.Time(number()), trust.Time(number())
-	r.at, r.before, r.since, r.batch, r.spelling = number(), number(), uint64(number()), uint64(number()), number()
+	r.status = statuslog.Status(number())
+	r.flaw = Problem(number())
+	r.effective = trust.Time(number())
+	r.expires = trust.Time(number())
+	r.at = number()
+	r.before = number()
+	r.since = uint64(number())
+	r.batch = uint64(number())
+	r.spelling = number()
 	for _, text := range r.texts() {
 		size := number()
 		if size < 0 || size > int64(len(b)) {
 			return r, errDamaged
 		}
-		*text, b = string(b[:size]), b[size:]
+		*text = string(b[:size])
+		b = b[size:]
 	}
 	for size := len(trust.Subject{}); len(b) >= size; b = b[size:] {
 		if int64(len(r.other)) < flags>>32 {

@@ -96,7 +96,9 @@ type comparison struct {
 
 // Open opens the state directory, which it locks. It calls neither the node nor the source.
 func Open(cfg Config) (*Connector, error) {
-	cfg.Poll, cfg.Compare, cfg.Zone = cmp.Or(cfg.Poll, DefaultPoll), cmp.Or(cfg.Compare, DefaultCompare), cmp.Or(cfg.Zone, trust.China)
+	cfg.Poll = cmp.Or(cfg.Poll, DefaultPoll)
+	cfg.Compare = cmp.Or(cfg.Compare, DefaultCompare)
+	cfg.Zone = cmp.Or(cfg.Zone, trust.China)
 	s, err := openStore(cfg.Dir)
 	if err != nil {
 		return nil, err
@@ -185,7 +187,8 @@ func (c *Connector) within(d, parts time.Duration) time.Duration {
 // held back. The first pass compares the whole table. Later ones follow changes, and compare in the background.
 func (c *Connector) Pass(ctx context.Context) (Outcome, error) {
 	err := retryIfLogChanged(func() error { return c.pass(ctx) })
-	c.outcome.Sent, c.outcome.Statuses = c.total, c.statuses
+	c.outcome.Sent = c.total
+	c.outcome.Statuses = c.statuses
 	if c.compared != nil {
 		c.outcome.Rows = c.compared.count
 	}
@@ -263,7 +266,8 @@ func (c *Connector) refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.since, c.newest = changes.since(c.newest), max(c.newest, changes.newest)
+	c.since = changes.since(c.newest)
+	c.newest = max(c.newest, changes.newest)
 	return nil
 }
 
@@ -278,18 +282,23 @@ func (c *Connector) useComparison(ctx context.Context, whole *reading) error {
 		return err
 	}
 	if s := c.store; whole.count > 0 && s.Emptied != 0 {
-		s.Emptied, c.unsettled = 0, true
+		s.Emptied = 0
+		c.unsettled = true
 	} else if whole.count == 0 && s.Emptied == 0 {
 		s.Pass++
-		s.Emptied, c.unsettled = s.Pass, true
+		s.Emptied = s.Pass
+		c.unsettled = true
 	}
 	slow := c.within(whole.took, 4) < whole.took // a heartbeat must last for two comparisons and the rest between them
 	if slow && !c.slow {
 		c.cfg.Log.Warn("the table is too large for the heartbeat interval, so the heartbeat may become overdue; set an interval of at least four times what a comparison takes",
 			"comparison", whole.took.Round(time.Millisecond), "interval", time.Duration(c.authority.Interval)*time.Second)
 	}
-	whole.rows, c.slow = nil, slow
-	c.compared, c.newest, c.failed = whole, whole.newest, false
+	whole.rows = nil
+	c.slow = slow
+	c.compared = whole
+	c.newest = whole.newest
+	c.failed = false
 	return nil
 }
 

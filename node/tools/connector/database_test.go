@@ -27,7 +27,8 @@ func TestDatabases(t *testing.T) {
 	for name, start := range map[string]func(context.Context) (*servers.Database, error){"PostgreSQL": servers.StartPostgreSQL, "MariaDB": servers.StartMariaDB} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			db, w := servers.ForTest(t, start), newWorld(t, exampleRate, 0)
+			db := servers.ForTest(t, start)
+			w := newWorld(t, exampleRate, 0)
 			for name, test := range map[string]func(*office){
 				"following":              following,
 				"bad rows":               badRows,
@@ -130,7 +131,8 @@ func badRows(o *office) {
 	o.once(0, true)
 	o.sql("DELETE FROM $T WHERE n < 0")
 	o.once(0, false)
-	got, want := must(os.ReadFile(filepath.Join(o.cfg.Dir, connector.DroppedFile))), other.id(2)+",revoked,unconfirmed\n"
+	got := must(os.ReadFile(filepath.Join(o.cfg.Dir, connector.DroppedFile)))
+	want := other.id(2) + ",revoked,unconfirmed\n"
 	if string(got) != want {
 		o.Errorf("the dropped rows = %q, want %q", got, want)
 	}
@@ -239,7 +241,8 @@ func rebuilt(o *office) {
 	o.once(2, false)
 	o.sql("DELETE FROM $T; INSERT INTO $T SELECT * FROM b$T")
 	for _, query := range []string{o.database.Query, "SELECT id AS identifier, zt AS status FROM " + o.table} {
-		o.cfg.Dir, o.database.Query = o.TempDir(), query
+		o.cfg.Dir = o.TempDir()
+		o.database.Query = query
 		o.once(0, false)
 		o.want("suspended suspended -")
 		o.wantReport("older")
@@ -281,9 +284,11 @@ func zones(o *office) {
 }
 
 func badQueries(o *office) {
-	sleep, write := "pg_sleep(600) IS NULL", "nextval('s$T') > 0"
+	sleep := "pg_sleep(600) IS NULL"
+	write := "nextval('s$T') > 0"
 	if o.mySQL() {
-		sleep, write = "SLEEP(600) = 0", "NEXTVAL(s$T) > 0"
+		sleep = "SLEEP(600) = 0"
+		write = "NEXTVAL(s$T) > 0"
 	}
 	o.sql("CREATE SEQUENCE s$T")
 	const start = "SELECT id AS identifier, zt AS status FROM $T"

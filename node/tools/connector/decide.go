@@ -40,10 +40,13 @@ func merge(group []row) row {
 	r.spelling = 0
 	for i := range group {
 		r.spelling += group[i].spelling
-		r.affirms, r.pins = r.affirms || group[i].affirms, r.pins || group[i].pins
+		r.affirms = r.affirms || group[i].affirms
+		r.pins = r.pins || group[i].pins
 	}
 	if r.key.kind() != 0 && slices.ContainsFunc(group, func(other row) bool { return other.status != r.status }) {
-		r.status, r.flaw, r.at = statuslog.StatusOther, Twice, unknownTime
+		r.status = statuslog.StatusOther
+		r.flaw = Twice
+		r.at = unknownTime
 	}
 	return r
 }
@@ -90,16 +93,22 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		if settled != nil && !r.expires.IsZero() && (settled.expires.IsZero() || settled.expires > r.expires) {
 			r.expires = settled.expires // the mass-change limit may have held the earlier end, and it does not count obsolete rows
 		}
-		r.missing, r.since = true, pass
+		r.missing = true
+		r.since = pass
 		return r, !last.missing
 	case r.flaw == Twice || r.flaw == Malformed || r.status == last.status:
 		r.before = last.before
 		if r.at > last.at && !r.undated && !r.flaw.hidesStatus() && r.status != statuslog.StatusValid && !r.status.Final() {
 			r.before = max(r.before, r.at)
 		}
-		r.status, r.at, r.undated, r.afterAdverse, r.batch = last.status, last.at, last.undated, last.afterAdverse, last.batch
+		r.status = last.status
+		r.at = last.at
+		r.undated = last.undated
+		r.afterAdverse = last.afterAdverse
+		r.batch = last.batch
 	default:
-		r.before, r.batch = max(last.before, last.at), last.batch
+		r.before = max(last.before, last.at)
+		r.batch = last.batch
 		// The same time may return if a word gets mapped, or if r is from a comparison that began before the licence became valid.
 		if last.flaw.hidesStatus() || (last.status == statuslog.StatusValid && unknownTime < r.at && r.at < last.at) {
 			r.before = max(last.before, last.at-1)
@@ -140,14 +149,17 @@ func (h *history) statedBy(e *statuslog.Entry) *statuslog.Entry {
 	if e == nil || !fromConnector(e) {
 		return e
 	}
-	stated, follows := *e, false
+	stated := *e
+	follows := false
 	for _, c := range statuslog.Uncorrected(h.entries, math.MaxInt64) {
 		switch valid := c.Status == statuslog.StatusValid; {
 		case !follows:
 			follows = c.Ref == e.Ref && c.Void == e.Void
 		case c.Void, c.Corrects == nil, fromConnector(&c), valid && c.Expires.IsZero():
 		case valid == (e.Status == statuslog.StatusValid):
-			stated.SourceCode, stated.Recorded, stated.Expires = c.SourceCode, c.Recorded, max(e.Expires, c.Expires)
+			stated.SourceCode = c.SourceCode
+			stated.Recorded = c.Recorded
+			stated.Expires = max(e.Expires, c.Expires)
 		}
 	}
 	return &stated
@@ -169,7 +181,9 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 	if r.obsolete(now) {
 		return nil, 0
 	}
-	s, want, problem := h.state(), *r, r.flaw
+	s := h.state()
+	want := *r
+	problem := r.flaw
 	if r.missing {
 		problem = Missing
 	} else if r.status == statuslog.StatusValid && h.adverseUnderOtherName(s) {

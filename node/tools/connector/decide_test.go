@@ -28,11 +28,13 @@ const dayOne trust.Time = 1_700_000_000
 // "corrector:" is a person who corrects the last event, backdated to the first day. "lost" loses the state directory, and
 // "unseen:" marks an event of another one that was backdated to the first day.
 func play(t *testing.T, story string) string {
-	h, now := history{subject: someKey.subject()}, dayOne+100*trusttest.Day
+	h := history{subject: someKey.subject()}
+	now := dayOne + 100*trusttest.Day
 	var last *row
 	var problem Problem
 	for i, step := range strings.Fields(story) {
-		text, day := step, trust.Time(0)
+		text := step
+		day := trust.Time(0)
 		if before, after, dated := strings.Cut(step, "@"); dated {
 			text = before
 			trusttest.Must(fmt.Sscan(after, (*int64)(&day)))
@@ -47,9 +49,11 @@ func play(t *testing.T, story string) string {
 		if stated {
 			entry.Event = statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: status, Effective: entry.Recorded}
 			if who == "unseen" {
-				entry.Effective, entry.SourceCode = dayOne, sourceCodePrefix
+				entry.Effective = dayOne
+				entry.SourceCode = sourceCodePrefix
 			} else if who == "corrector" {
-				entry.Effective, entry.Corrects = dayOne, &h.entries[len(h.entries)-1].Ref
+				entry.Effective = dayOne
+				entry.Corrects = &h.entries[len(h.entries)-1].Ref
 			}
 			h.entries = append(h.entries, entry)
 			continue
@@ -58,7 +62,8 @@ func play(t *testing.T, story string) string {
 		if step == "twice" {
 			r = merge([]row{{key: someKey, status: statuslog.StatusValid}, {key: someKey, status: statuslog.StatusRevoked}})
 		} else if status == 0 {
-			r.status, r.flaw = statuslog.StatusOther, UnknownStatus
+			r.status = statuslog.StatusOther
+			r.flaw = UnknownStatus
 		}
 		r, _ = r.after(last, last, uint64(i))
 		var e *statuslog.Event
@@ -149,7 +154,11 @@ func TestOldListOfChanges(t *testing.T) {
 
 const licenceType = "11100000MB03271699001"
 
-var own, neighbour, stranger = trusttest.AuthorityCode("310000", 1), trusttest.AuthorityCode("310000", 2), trusttest.AuthorityCode("310000", 3)
+var (
+	own       = trusttest.AuthorityCode("310000", 1)
+	neighbour = trusttest.AuthorityCode("310000", 2)
+	stranger  = trusttest.AuthorityCode("310000", 3)
+)
 
 func licenceOf(issuer string) string {
 	return trusttest.Must(identifier.NewLicence(licenceType, issuer, "1", 1)).Text()
@@ -198,7 +207,8 @@ func TestParse(t *testing.T) {
 		{fields{source.Corrects: "x"}, "other malformed"},
 	} {
 		var in source.Row
-		in.Fields[source.Identifier], in.Fields[source.Status] = licenceOf(own), "吊销"
+		in.Fields[source.Identifier] = licenceOf(own)
+		in.Fields[source.Status] = "吊销"
 		for column, text := range c.with {
 			in.Fields[column] = text
 		}
@@ -227,20 +237,24 @@ func TestComparisonsFollowTheInterval(t *testing.T) {
 
 // TestSeveralKeys follows the three rules of docs/formats/writers.md.
 func TestSeveralKeys(t *testing.T) {
-	s, id := trusttest.Must(openStore(t.TempDir())), licenceOf(own)
+	s := trusttest.Must(openStore(t.TempDir()))
+	id := licenceOf(own)
 	defer s.db.Close()
 	subject := func(p *parser) trust.Subject {
-		r, v := row{name: id}, s.view()
+		r := row{name: id}
+		v := s.view()
 		defer v.close()
 		r.key = keyOf(statuslog.KindCredential, p.identify(&r))
 		return v.history(&r).subject
 	}
-	files, codes := testParser(3, 2, 1), testParser(3, 2, 1)
+	files := testParser(3, 2, 1)
+	codes := testParser(3, 2, 1)
 	codes.anchors = []list.Anchor{{Roles: []list.Role{list.RoleIssuer}, CredentialTypes: []string{licenceType}, Formats: []string{"HT1"}}}
 	if subject(files) != files.keys[0].Subject(id) || subject(codes) != codes.keys[2].Subject(id) {
 		t.Error("a first event must use the current key, or the oldest if the type has codes")
 	}
-	w, used := s.change(), files.keys[1].Subject(id)
+	w := s.change()
+	used := files.keys[1].Subject(id)
 	err := cmp.Or(w.putEntry(&statuslog.Entry{Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: used}}), w.commit(false))
 	if err != nil {
 		t.Fatal(err)
@@ -251,7 +265,8 @@ func TestSeveralKeys(t *testing.T) {
 }
 
 func TestSorter(t *testing.T) {
-	s, want := &sorter{dir: t.TempDir()}, map[key][]row{}
+	s := &sorter{dir: t.TempDir()}
+	want := map[key][]row{}
 	defer s.close()
 	for i := range 3000 {
 		r := row{key: keyOf(1, trust.Subject(sm3.Sum(fmt.Append(nil, rand.N(1000))))), name: strings.Repeat("n", i%500), at: int64(i), afterAdverse: i%2 == 0}
@@ -279,7 +294,8 @@ func parseRow(p *parser, in *source.Row) (row, error) { return p.parse(in, p.nam
 
 func TestLocalNames(t *testing.T) {
 	const kind = "11990000000000001G001"
-	p, r := testParser(1), row{name: identifier.LocalName(kind, neighbour, "1")}
+	p := testParser(1)
+	r := row{name: identifier.LocalName(kind, neighbour, "1")}
 	if subject := p.identify(&r); !subject.IsZero() || r.flaw != OtherAuthority {
 		t.Errorf("another authority's local name has the flaw %s, want other-authority and no subject", r.flaw)
 	}

@@ -72,7 +72,9 @@ func timeOfHeartbeat(o *office) {
 	db := must(source.NewDatabase(o.database))
 	defer db.Close()
 	compared := time.Now().Add(-10 * time.Minute)
-	o.cfg.Poll, o.cfg.Compare, o.cfg.Source = time.Hour, time.Hour, comparedAt{db, compared}
+	o.cfg.Poll = time.Hour
+	o.cfg.Compare = time.Hour
+	o.cfg.Source = comparedAt{db, compared}
 	c, done := o.open()
 	defer done()
 	must(c.Pass(o.Context()))

@@ -24,7 +24,10 @@ func (c *Connector) useCopy() error {
 	}
 	copied, err := openStore(dir)
 	if err == nil {
-		c.original, c.store, c.dir, c.statuses = c.store, copied, dir, map[string]int{}
+		c.original = c.store
+		c.store = copied
+		c.dir = dir
+		c.statuses = map[string]int{}
 	}
 	return err
 }

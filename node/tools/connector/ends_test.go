@@ -30,7 +30,9 @@ func emptyView(t *testing.T) *view {
 func TestVoidLinksAreSettled(t *testing.T) {
 	s := trusttest.Must(openStore(t.TempDir()))
 	defer s.db.Close()
-	file, licence, other := trust.Subject{1}, trust.Subject{2}, trust.Subject{3}
+	file := trust.Subject{1}
+	licence := trust.Subject{2}
+	other := trust.Subject{3}
 	w := s.change()
 	for i, link := range []*trust.Subject{&licence, &other} {
 		trusttest.Must(0, w.putEntry(&statuslog.Entry{
@@ -65,7 +67,8 @@ func TestVoidLinksAreSettled(t *testing.T) {
 
 func TestVoidEndsAreSettled(t *testing.T) {
 	v := emptyView(t)
-	end, now := dayOne+trusttest.Day, dayOne+100*trusttest.Day
+	end := dayOne + trusttest.Day
+	now := dayOne + 100*trusttest.Day
 	for name, test := range map[string]struct {
 		source  string // of the void end
 		row     row
@@ -96,7 +99,8 @@ func TestVoidEndsAreSettled(t *testing.T) {
 			}},
 		}
 		r := test.row
-		r.key, r.status = someKey, statuslog.StatusValid
+		r.key = someKey
+		r.status = statuslog.StatusValid
 		var problem Problem
 		for pass := range 2 {
 			var e *statuslog.Event
@@ -118,7 +122,9 @@ func TestVoidEndsAreSettled(t *testing.T) {
 // An unchanged table does not undo what a person stated, whether that counts or is void.
 func TestVoidEventsOfPersonsStay(t *testing.T) {
 	type E = statuslog.Entry
-	file, licence, revoked := trust.Subject{1}, trust.Subject{2}, trust.Subject{3}
+	file := trust.Subject{1}
+	licence := trust.Subject{2}
+	revoked := trust.Subject{3}
 	event := func(kind statuslog.Kind, subject trust.Subject, source string, end trust.Time, link *trust.Subject) E {
 		return E{
 			Void: source == "",
@@ -151,7 +157,8 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 			defer s.db.Close()
 			w := s.change()
 			for i, e := range append(entries, revocation) {
-				e.Ref.Position, e.Recorded = uint64(i), dayOne
+				e.Ref.Position = uint64(i)
+				e.Recorded = dayOne
 				trusttest.Must(0, w.putEntry(&e))
 			}
 			trusttest.Must(0, w.commit(false))
@@ -170,7 +177,8 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 }
 
 func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
-	file, licence := trust.Subject{1}, trust.Subject{2}
+	file := trust.Subject{1}
+	licence := trust.Subject{2}
 	for name, effective := range map[string]trust.Time{
 		"later":                onDay(21),
 		"in the same second":   onDay(20),
@@ -184,7 +192,9 @@ func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
 			var position uint64
 			add := func(e statuslog.Event, void bool) {
 				w := s.change()
-				e.Kind, e.Subject, e.Status = statuslog.KindAffirmation, file, statuslog.StatusValid
+				e.Kind = statuslog.KindAffirmation
+				e.Subject = file
+				e.Status = statuslog.StatusValid
 				trusttest.Must(0, w.putEntry(&statuslog.Entry{Ref: statuslog.EventRef{Position: position}, Recorded: onDay(21), Void: void, Event: e}))
 				trusttest.Must(0, w.commit(false))
 				position++
@@ -221,7 +231,9 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 	v := emptyView(t)
 	var h history
 	add := func(e statuslog.Event, void bool) {
-		e.Kind, e.Subject, e.Status = statuslog.KindCredential, h.subject, statuslog.StatusValid
+		e.Kind = statuslog.KindCredential
+		e.Subject = h.subject
+		e.Status = statuslog.StatusValid
 		h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(len(h.entries))}, Recorded: onDay(21), Void: void, Event: e})
 	}
 	for name, c := range map[string]struct {
@@ -259,7 +271,9 @@ func TestARenewalLeavesAPersonsVoidEnd(t *testing.T) {
 	v := emptyView(t)
 	h := history{subject: someKey.subject()}
 	add := func(e statuslog.Event, void bool) {
-		e.Kind, e.Subject, e.Status = statuslog.KindCredential, h.subject, statuslog.StatusValid
+		e.Kind = statuslog.KindCredential
+		e.Subject = h.subject
+		e.Status = statuslog.StatusValid
 		h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(len(h.entries))}, Recorded: dayOne, Void: void, Event: e})
 	}
 	add(statuslog.Event{Effective: onDay(0), Expires: onDay(100), SourceCode: sourceCodePrefix}, false)
@@ -297,7 +311,9 @@ func TestAnEndAfterABackdatedCorrection(t *testing.T) {
 			{Effective: onDay(105), Expires: statuslog.NoEnd, SourceCode: sourceCodePrefix},
 			{Effective: onDay(1), Expires: c.corrected, Corrects: &statuslog.EventRef{Position: 1}},
 		} {
-			e.Kind, e.Subject, e.Status = statuslog.KindCredential, h.subject, statuslog.StatusValid
+			e.Kind = statuslog.KindCredential
+			e.Subject = h.subject
+			e.Status = statuslog.StatusValid
 			h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Recorded: onDay(110), Event: e})
 		}
 		e, problem := v.supplement(&row{key: someKey, status: statuslog.StatusValid, expires: c.table}, h, nil, 0, onDay(111))
@@ -309,7 +325,9 @@ func TestAnEndAfterABackdatedCorrection(t *testing.T) {
 
 // An authority may delete the row of an expired licence before the connector has written the end. Its codes need not state one.
 func TestTheEndOfADeletedRow(t *testing.T) {
-	v, end, now := emptyView(t), onDay(5), onDay(9)
+	v := emptyView(t)
+	end := onDay(5)
+	now := onDay(9)
 	for name, test := range map[string]struct {
 		settled trust.Time // the end of the last row that the mass-change limit has cleared
 		renewed trust.Time // when a person stated that the licence has no end; 0: never

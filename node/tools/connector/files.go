@@ -85,12 +85,14 @@ func (p *parser) each(in *source.Row, file *namedFile, f func(row) error) error 
 // nameRange makes r the row about one range of a file. Like that of an identifier, its key is the subject under the oldest subject key.
 func (p *parser) nameRange(file *namedFile, d trust.Digest, licence, r *row) {
 	if licence.key.kind() == statuslog.KindCredential {
-		r.other, r.version = licence.allSubjects(), licence.version
+		r.other = licence.allSubjects()
+		r.version = licence.version
 	}
 	for _, k := range p.keys {
 		r.subjects = append(r.subjects, k.File(d))
 	}
-	r.name, r.key = cmp.Or(file.name, d.String()), keyOf(statuslog.KindFile, r.subjects[len(p.keys)-1])
+	r.name = cmp.Or(file.name, d.String())
+	r.key = keyOf(statuslog.KindFile, r.subjects[len(p.keys)-1])
 	r.affirms = file.Whole && d == file.Ranges[len(file.Ranges)-1]
 	r.byDigest = r.affirms && file.byDigest
 	if file.bad {
@@ -113,7 +115,8 @@ func (p *parser) file(in *source.Row) (f namedFile, err error) {
 			}
 			f.Ranges = union(f.Ranges, []trust.Digest{d})
 		}
-		f.Whole, f.byDigest = true, true
+		f.Whole = true
+		f.byDigest = true
 	case fields[source.Content] != "":
 		f.File, _ = p.files.Read(decodeContent(fields[source.Content])) // no range after an error
 		f.bad = !f.Whole
@@ -151,7 +154,8 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 	sum := sm3.Sum([]byte(path))
 	p.store.files[sum[0]].Lock()
 	defer p.store.files[sum[0]].Unlock()
-	at, note := append([]byte{tableFiles}, sum[:]...), fileNote{}
+	at := append([]byte{tableFiles}, sum[:]...)
+	note := fileNote{}
 	if value, closer, err := p.store.db.Get(at); err == nil {
 		if err := errors.Join(cbor.Unmarshal(value, &note), closer.Close()); err != nil {
 			return errDamaged
@@ -159,7 +163,9 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 	} else if !errors.Is(err, pebble.ErrNotFound) {
 		return err
 	}
-	f.File, f.earlier, f.bad = note.Last, note.All, true
+	f.File = note.Last
+	f.earlier = note.All
+	f.bad = true
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() > pdf.MaxFile {
 		return nil
@@ -174,12 +180,16 @@ func (p *parser) readPath(path string, f *namedFile) (err error) {
 	case err != nil:
 		return nil
 	case found.Whole:
-		note.Stamp, note.Last, f.bad = stamp, found, false
+		note.Stamp = stamp
+		note.Last = found
+		f.bad = false
 	case !slices.Contains(note.Last.Ranges, found.Ranges[len(found.Ranges)-1]):
-		note.Stamp, note.Last = "", found
+		note.Stamp = ""
+		note.Last = found
 	}
 	note.All = union(note.All, found.Ranges)
-	f.File, f.earlier = note.Last, note.All
+	f.File = note.Last
+	f.earlier = note.All
 	value, err := cbor.Marshal(note)
 	if err != nil {
 		return err
@@ -240,9 +250,12 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		return onlyLink(e, h, s), InDoubt
 	}
 	if r.expires.IsZero() && s.Entry != nil && !fromConnector(s.Entry) { // a table without that column must not undo a person's date
-		e.Expires, e.SourceCode = s.Expires, ""
+		e.Expires = s.Expires
+		e.SourceCode = ""
 	} else if v.endedByPerson(r, s.Entry) {
-		e.Expires, e.SourceCode, problem = s.Expires, "", overruled(r, s, now)
+		e.Expires = s.Expires
+		e.SourceCode = ""
+		problem = overruled(r, s, now)
 	}
 	void := voidEndToReplace(r, h, s, now)
 	switch {
@@ -285,9 +298,11 @@ func onlyLink(e *statuslog.Event, h history, s statuslog.State) *statuslog.Event
 		}
 	}
 	if then := statuslog.Fold(h.entries, at); then.Entry == nil {
-		e.Effective, e.Expires = at, at+1
+		e.Effective = at
+		e.Expires = at + 1
 	} else {
-		e.Effective, e.Expires = then.Since, then.Expires
+		e.Effective = then.Since
+		e.Expires = then.Expires
 		if !fromConnector(then.Entry) {
 			e.SourceCode = ""
 		}

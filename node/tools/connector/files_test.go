@@ -96,9 +96,11 @@ func filesByPath(o *office) {
 
 // filesInRows has a column of bytes, one of digests, and an end that changes.
 func filesInRows(o *office) {
-	kind, literal := "bytea", `'\x%x'`
+	kind := "bytea"
+	literal := `'\x%x'`
 	if o.mySQL() {
-		kind, literal = "longblob", "x'%x'"
+		kind = "longblob"
+		literal = "x'%x'"
 	}
 	o.sql("ALTER TABLE $T ADD pdf %s, ADD sm3 varchar(200), ADD ends varchar(20)", kind)
 	files := []pdfbuild.File{o.pdf(0), o.pdf(1), o.pdf(2), o.pdf(3)}

@@ -34,13 +34,18 @@ func (p *parser) imply(in *source.Row, r row, f func(row) error) error {
 		}
 	}
 	if numbered && (replaces || r.version == 1) {
-		local, err := r, error(nil)
+		local := r
+		err := error(nil)
 		if local.name, err = statement.LocalName(r.name, p.Authority, plain(number)); err != nil {
 			r.flaw = max(r.flaw, OddIdentifier)
 		} else {
-			local.subjects, local.local = nil, true
+			local.subjects = nil
+			local.local = true
 			local.key = keyOf(statuslog.KindCredential, p.identify(&local))
-			local.version, local.word, local.other, r.other = r.version, statement.SourceCode(r.version), r.allSubjects(), local.allSubjects()
+			local.version = r.version
+			local.word = statement.SourceCode(r.version)
+			local.other = r.allSubjects()
+			r.other = local.allSubjects()
 			implied = append(implied, local)
 		}
 	}
@@ -76,7 +81,8 @@ func prevailing(group []row) []row {
 	var superseded, ended bool
 	var highest int
 	for _, r := range group {
-		superseded, ended = superseded || r.lower, ended || (!r.lower && r.status.Final())
+		superseded = superseded || r.lower
+		ended = ended || (!r.lower && r.status.Final())
 		if r.local {
 			highest = max(highest, rank(r))
 		}

@@ -225,7 +225,8 @@ func personsEnd(o *office) {
 }
 
 func linkedFiles(o *office) {
-	file, path := o.pdf(1), filepath.Join(o.TempDir(), "1.pdf")
+	file := o.pdf(1)
+	path := filepath.Join(o.TempDir(), "1.pdf")
 	must(0, os.WriteFile(path, file.Data, 0o600))
 	o.load(1, "file,status", path+",valid")
 	o.load(2, "identifier,file,status", o.id(1)+","+path+",valid")
@@ -238,7 +239,8 @@ func linkedFiles(o *office) {
 	o.load(0, "identifier,file,status", o.id(1)+","+path+",valid")
 	o.wantVerdict("credential-revoked", file)
 
-	numbered, second := o.pdf(2), filepath.Join(o.TempDir(), "2.pdf")
+	numbered := o.pdf(2)
+	second := filepath.Join(o.TempDir(), "2.pdf")
 	must(0, os.WriteFile(second, numbered.Data, 0o600))
 	o.load(3, "identifier,localNumber,file,status", o.id(1)+",,"+path+",valid", o.id(2)+",N2,"+second+",valid")
 	o.wantVerdict("valid", numbered)

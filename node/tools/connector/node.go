@@ -84,13 +84,15 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 	if page.Next == c.store.Cursor && page.Reset == "" {
 		return nil
 	}
-	w, number := c.store.change(), c.store.Number
+	w := c.store.change()
+	number := c.store.Number
 	if page.Reset != "" {
 		if page.Reset != api.ResetStart {
 			c.cfg.Log.Warn("the status log has changed its past, and is read again", "cause", page.Reset)
 		}
 		w.clear(tableLog)
-		number, c.compared = 0, nil
+		number = 0
+		c.compared = nil
 	}
 	for i := range page.Batches {
 		entries, err := page.Batches[i].Entries()
@@ -108,7 +110,8 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 		}
 	}
 	before := c.store.progress
-	c.store.Cursor, c.store.Number = page.Next, number
+	c.store.Cursor = page.Next
+	c.store.Number = number
 	err := w.commit(false)
 	if err != nil {
 		c.store.progress = before
@@ -118,7 +121,8 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 
 // loadAuthority learns who the authority is under a trust list.
 func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, digest trust.Digest) (err error) {
-	node, token := c.cfg.Node, c.cfg.Token
+	node := c.cfg.Node
+	token := c.cfg.Token
 	a := &authority{province: province, list: digest, listed: map[string]bool{}}
 	a.AuthorityProfile, err = ask(ctx, c, func() (api.AuthorityProfile, error) { return node.Profile(ctx, token) })
 	if err != nil {
@@ -134,7 +138,8 @@ func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, 
 	if err != nil {
 		return err
 	}
-	a.anchors, a.files = d.Anchors, signedranges.NewReader(d.Anchors, a.Authority)
+	a.anchors = d.Anchors
+	a.files = signedranges.NewReader(d.Anchors, a.Authority)
 	for i := range a.anchors {
 		a.listed[a.anchors[i].Authority] = true
 	}
@@ -153,7 +158,8 @@ func (c *Connector) loadAuthority(ctx context.Context, province trust.Province, 
 	if err := c.checkAuthority(a); err != nil {
 		return err
 	}
-	c.authority, c.store.Authority = a, string(province)+" "+a.Authority
+	c.authority = a
+	c.store.Authority = string(province) + " " + a.Authority
 	return nil
 }
 
@@ -201,7 +207,9 @@ func (c *Connector) heartbeat(ctx context.Context, asOf time.Time) error {
 		return c.cfg.Node.PushSignedHeartbeat(ctx, c.cfg.Token, envelope)
 	})
 	if hasCode(err, "conflict") { // the log may have lost changes
-		c.authority, c.compared, c.signed = nil, nil, time.Time{}
+		c.authority = nil
+		c.compared = nil
+		c.signed = time.Time{}
 		return errLogChanged
 	}
 	if err != nil {

@@ -127,7 +127,8 @@ func (p *prefetcher) add(in *source.Row) error {
 		defer close(f.done)
 		if hasFile {
 			file, err := p.parser.file(&f.in)
-			f.file, f.err = &file, err
+			f.file = &file
+			f.err = err
 		}
 	}
 	if hasFile && in.Fields[source.Digest] == "" {

@@ -90,12 +90,14 @@ type parser struct {
 // sets the key and the name.
 func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r row, err error) {
 	f := &in.Fields
-	r.reason, r.word = f[source.Reason], cmp.Or(f[source.SourceCode], f[source.Status])
+	r.reason = f[source.Reason]
+	r.word = cmp.Or(f[source.SourceCode], f[source.Status])
 	status, known := p.status(f[source.Status])
 	if !known || in.Malformed {
 		status = statuslog.StatusOther
 	}
-	r.status, r.spelling = status, int64(in.Spelling)
+	r.status = status
+	r.spelling = int64(in.Spelling)
 	if err := name(in, &r); err != nil {
 		return r, err
 	}
@@ -103,7 +105,8 @@ func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r ro
 		r.flaw = max(r.flaw, UnknownStatus)
 	}
 	if in.Malformed {
-		r.flaw, r.at = max(r.flaw, Malformed), unknownTime
+		r.flaw = max(r.flaw, Malformed)
+		r.at = unknownTime
 	} else {
 		p.times(in, &r)
 		if !known && len(p.unmapped) <= maxUnmapped {
@@ -114,16 +117,23 @@ func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r ro
 		r.links = strings.Join(links, " ")
 	}
 	if (r.reason != "" || f[source.SourceCode] != "") && !p.acceptable(row{key: someKey, status: statuslog.StatusOther, reason: r.reason, word: f[source.SourceCode]}) {
-		r.reason, r.word, r.flaw = "", "", max(r.flaw, BadReason)
+		r.reason = ""
+		r.word = ""
+		r.flaw = max(r.flaw, BadReason)
 	}
 	if (r.links != "" || r.key.kind() != statuslog.KindCredential) && !p.acceptable(r) {
 		r.flaw = max(r.flaw, Malformed)
 	}
 	if r.flaw.hidesStatus() { // the word may be from the wrong column, and so be personal data
-		r.status, r.effective, r.reason, r.word, r.links = statuslog.StatusOther, 0, "", "", ""
+		r.status = statuslog.StatusOther
+		r.effective = 0
+		r.reason = ""
+		r.word = ""
+		r.links = ""
 	}
 	if r.key.kind() == 0 { // the status decides whether the row holds back issuer heartbeats
-		r.status, r.spelling = status, 1
+		r.status = status
+		r.spelling = 1
 	}
 	return r, nil
 }
@@ -180,7 +190,8 @@ func (r *row) namesNothing(in *source.Row) {
 	if r.name = fmt.Sprintf("%.256s", r.name); r.name == "" && in.Line > 0 {
 		r.name = "#" + strconv.Itoa(in.Line)
 	}
-	r.key, r.flaw = keyOf(0, trust.Subject(sm3.Sum([]byte{byte(r.status)}, []byte(r.name)))), cmp.Or(r.flaw, NoLicence)
+	r.key = keyOf(0, trust.Subject(sm3.Sum([]byte{byte(r.status)}, []byte(r.name))))
+	r.flaw = cmp.Or(r.flaw, NoLicence)
 }
 
 // plain removes white space and invisible characters, and replaces full-width forms by ASCII. No identifier or handle has any of them.
@@ -202,7 +213,9 @@ func (p *parser) identify(r *row) trust.Subject {
 	licence, _, err := identifier.ParseLicence(identifier.Canonical(r.name))
 	if err != nil {
 		if meant, _, fault := identifier.ParseLicence(identifier.Canonical(plain(r.name))); fault == nil {
-			licence, r.name, err = meant, plain(r.name), nil
+			licence = meant
+			r.name = plain(r.name)
+			err = nil
 		}
 	}
 	bare, marked := strings.CutPrefix(r.name, identifier.Verbatim)
@@ -212,7 +225,8 @@ func (p *parser) identify(r *row) trust.Subject {
 	}
 	r.version = licence.Version
 	if local.Issuer == p.Authority { // a local name of this authority is not odd
-		marked, p.sawLocal = true, p.sawLocal || !r.local
+		marked = true
+		p.sawLocal = p.sawLocal || !r.local
 	}
 	switch foreign := err == nil && licence.Issuer != p.Authority; {
 	case foreign && p.listed[licence.Issuer], local.Issuer != p.Authority && p.listed[local.Issuer]:
@@ -224,7 +238,8 @@ func (p *parser) identify(r *row) trust.Subject {
 		r.flaw = OddIdentifier
 	}
 	if err != nil && statement.HidesLower(r.name) {
-		r.flaw, p.sawLowerStay = LowerStay, true
+		r.flaw = LowerStay
+		p.sawLowerStay = true
 	}
 	if len(p.keys) == 1 {
 		return p.keys[0].Subject(r.name)
@@ -254,7 +269,8 @@ func (p *parser) times(in *source.Row, r *row) {
 		}
 		return t
 	}
-	effective, changed := parse(source.Effective), parse(source.Changed)
+	effective := parse(source.Effective)
+	changed := parse(source.Changed)
 	latest := p.now.Add(clockSlack)
 	if !effective.IsZero() {
 		r.effective = trust.TimeOf(effective)
@@ -272,7 +288,8 @@ func (p *parser) times(in *source.Row, r *row) {
 	}
 	switch {
 	case changed.After(latest):
-		r.at, r.flaw = unknownTime, max(r.flaw, BadTime)
+		r.at = unknownTime
+		r.flaw = max(r.flaw, BadTime)
 	case in.Dated:
 		r.at = max(changed.UnixMicro(), unknownTime)
 	case !effective.IsZero() && !effective.After(latest):
@@ -299,7 +316,8 @@ func (r *row) event(subject trust.Subject, effective trust.Time) (e statuslog.Ev
 	if position, index, _ := strings.Cut(parts[2], "/"); parts[2] != "" {
 		p, errPosition := strconv.ParseUint(position, 10, 53)
 		i, errIndex := strconv.ParseUint(cmp.Or(index, "0"), 10, 12)
-		e.Corrects, err = &statuslog.EventRef{Position: p, Index: uint32(i)}, cmp.Or(err, errPosition, errIndex)
+		e.Corrects = &statuslog.EventRef{Position: p, Index: uint32(i)}
+		err = cmp.Or(err, errPosition, errIndex)
 	}
 	return e, err
 }

@@ -164,7 +164,8 @@ func unmappedChanges(o *office) {
 }
 
 func laterFailure(o *office) {
-	o.cfg.Poll, o.cfg.Compare = time.Millisecond, time.Nanosecond
+	o.cfg.Poll = time.Millisecond
+	o.cfg.Compare = time.Nanosecond
 	o.export(o.rows("暂扣")...)
 	c := o.follow(errors.New("the server hangs"))
 	o.until(c, "a comparison has failed", func(connector.Outcome) bool { return strings.Contains(o.log.String(), "the server hangs") })
@@ -184,7 +185,8 @@ func laterFailure(o *office) {
 
 // restoredCluster loses a revocation while the table does not change. The very next pass must send it again.
 func restoredCluster(o *office) {
-	n, operator := o.Nodes()[0], must(o.Nodes()[0].AddOperator("operator"))
+	n := o.Nodes()[0]
+	operator := must(o.Nodes()[0].AddOperator("operator"))
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
 	defer cancel()
 	var backup bytes.Buffer

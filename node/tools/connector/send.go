@@ -107,7 +107,8 @@ func (c *Connector) note(p *api.Proposal) error {
 // proposed returns what an earlier proposal of the same change means for it, or 0. A rejection holds until the row changes.
 func (o *outbox) proposed(it *item) (p Problem) {
 	o.view.each(tableProposed, keyOf(it.event.Kind, it.event.Subject), func(_, value []byte) {
-		stage, rest := o.stages[trust.Digest(value)], value[len(trust.Digest{}):]
+		stage := o.stages[trust.Digest(value)]
+		rest := value[len(trust.Digest{}):]
 		switch {
 		case statuslog.Status(rest[0]) != it.event.Status:
 		case isOpen(stage):
@@ -144,7 +145,8 @@ func (o *outbox) add(ctx context.Context, it item) error {
 			q = &o.queues[1]
 		}
 	}
-	q.items, q.bytes = append(q.items, it), q.bytes+220+2*(len(it.event.Reason)+len(it.event.SourceCode)+len(it.row.links))
+	q.items = append(q.items, it)
+	q.bytes = q.bytes + 220 + 2*(len(it.event.Reason)+len(it.event.SourceCode)+len(it.row.links))
 	if it.event.Licence != nil || it.event.Corrects != nil {
 		q.bytes += 80
 	}
@@ -176,7 +178,8 @@ func (o *outbox) send(ctx context.Context, q *queue) (err error) {
 		err = o.append(ctx, events)
 	}
 	if q == &o.queues[1] || hasCode(err, state.ApprovalRequired) {
-		held, err = Unapproved, o.propose(ctx, events)
+		held = Unapproved
+		err = o.propose(ctx, events)
 	}
 	for i := 0; i < len(q.items) && err == nil; i++ {
 		err = o.done(&q.items[i], held)
@@ -207,7 +210,9 @@ func (o *outbox) append(ctx context.Context, events []statuslog.Event) error {
 	} else if err != nil {
 		return fmt.Errorf("sending batch %d: %w", o.number+1, err)
 	}
-	o.number, o.sent, o.total = o.number+1, o.sent+len(events), o.total+len(events)
+	o.number = o.number + 1
+	o.sent = o.sent + len(events)
+	o.total = o.total + len(events)
 	if time.Since(o.shown) > progressEvery {
 		o.shown = time.Now()
 		o.cfg.Log.Info("sending statuses", "sent", o.sent)

@@ -39,7 +39,8 @@ func effectOf(r *row, e *statuslog.Event) effect {
 func (v *view) effect(r *row, e *statuslog.Event, now trust.Time) effect {
 	if e == nil {
 		if before, edited := v.editedEnd(r); edited {
-			was, is := ended(before, now), ended(r.expires, now)
+			was := ended(before, now)
+			is := ended(r.expires, now)
 			return effect{adverse: is && !was, lifts: was && !is}
 		}
 	}
@@ -66,7 +67,8 @@ func (t *pendingCounts) add(r *row, does effect, problem Problem, a *ChangeBudge
 			t.Flawed++
 		}
 		if does.lifts {
-			t.Lifted, t.undated = t.Lifted+1, t.undated || r.undated
+			t.Lifted = t.Lifted + 1
+			t.undated = t.undated || r.undated
 		}
 		t.backwards = t.backwards || (problem == Final && r.afterAdverse)
 	}
@@ -88,7 +90,8 @@ func (t *pendingCounts) add(r *row, does effect, problem Problem, a *ChangeBudge
 // A confirmation code covers the rows up to a pass, not a digest of the change. A table that changes all day would invalidate a digest
 // before anybody had read the report.
 func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*Hold, error) {
-	s, rows := c.store, c.compared.count
+	s := c.store
+	rows := c.compared.count
 	code, err := c.confirmed()
 	if err != nil {
 		return nil, err
@@ -96,7 +99,8 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 	// A row that changes gets a later pass. So the rows up to a pass are among those that the person saw.
 	number, _, _ := strings.Cut(code, "-")
 	if pass, _ := strconv.ParseUint(number, 10, 64); code == c.passCode(pass) && pass > s.Cleared {
-		s.ChangeBudget, s.Rows = ChangeBudget{Cleared: pass, Held: s.Held, Adverse: s.Adverse}, rows
+		s.ChangeBudget = ChangeBudget{Cleared: pass, Held: s.Held, Adverse: s.Adverse}
+		s.Rows = rows
 	} else if code == c.unnamedCode(pass) {
 		s.UnnamedConfirmed = max(s.UnnamedConfirmed, pass)
 	}
@@ -110,27 +114,33 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 	if err := cmp.Or(v.err, ctx.Err()); err != nil {
 		return nil, err
 	}
-	held, limits := s.Emptied > s.Cleared, c.limits(cmp.Or(s.Rows, rows))
+	held := s.Emptied > s.Cleared
+	limits := c.limits(cmp.Or(s.Rows, rows))
 	if s.Rows == 0 { // the first load has years of changes, but few tables have mostly adverse rows or only bad ones
 		held = held || t.Adverse-t.implied > max(rows/2, limits.Adverse) || t.Lifted > limits.Lifted || t.Flawed > min(limits.Flawed, max(rows-1, 0))
 	} else {
 		held = held || s.exceeds(t.Counts, limits, now) || (t.undated && (t.backwards || t.Missing > 0))
-		adverse, later := (Counts{Adverse: t.Adverse}), (Counts{Adverse: t.later})
+		adverse := (Counts{Adverse: t.Adverse})
+		later := (Counts{Adverse: t.later})
 		switch {
 		case !held:
 			s.use(t.Counts)
 		case !s.exceeds(adverse, limits, now):
 			s.use(adverse)
-			s.Held, s.Adverse, t.Adverse = 0, s.Pass, 0
+			s.Held = 0
+			s.Adverse = s.Pass
+			t.Adverse = 0
 		case !s.exceeds(later, limits, now): // a single revocation does not wait for the mass change before it
 			s.use(later)
-			s.Adverse, t.Adverse = s.Pass, t.Adverse-t.later
+			s.Adverse = s.Pass
+			t.Adverse = t.Adverse - t.later
 		default:
 			s.Held = s.Pass
 		}
 	}
 	if !held {
-		s.Cleared, s.Rows = s.Pass, rows
+		s.Cleared = s.Pass
+		s.Rows = rows
 		return nil, s.change().commit(true)
 	}
 	hold := &Hold{Code: c.passCode(max(t.latest, s.Emptied, s.Cleared+1)), Rows: rows, Counts: t.Counts}
@@ -159,13 +169,15 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	now, out := time.Now(), Outcome{}
+	now := time.Now()
+	out := Outcome{}
 	o.view = c.store.view()
 	defer func() { err = errors.Join(err, o.view.close()) }()
 	if out.Hold, err = c.limitChanges(ctx, o.view, now); err != nil {
 		return err
 	}
-	unnamed, latest := 0, uint64(0)
+	unnamed := 0
+	latest := uint64(0)
 	out.Reported, err = o.writeReport(func(report reporter) error {
 		if out.Waiting, err = c.sendPending(ctx, o, trust.TimeOf(now), report); err != nil {
 			return err
@@ -174,7 +186,8 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 		for r := range after.rows(tableProblems) {
 			report(r, r.flaw)
 			if r.key.kind() == 0 && r.status != statuslog.StatusValid && r.since > c.store.UnnamedConfirmed {
-				unnamed, latest = unnamed+int(r.spelling), max(latest, r.since)
+				unnamed = unnamed + int(r.spelling)
+				latest = max(latest, r.since)
 			}
 		}
 		return after.close()
@@ -196,20 +209,25 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 	if out.Reported != c.outcome.Reported && out.Reported > 0 {
 		c.cfg.Log.Warn("the report lists rows that need a person", "rows", out.Reported, "file", c.ReportPath())
 	}
-	c.outcome, c.unsettled = out, out.Hold != nil || out.Waiting > 0
+	c.outcome = out
+	c.unsettled = out.Hold != nil || out.Waiting > 0
 	return nil
 }
 
 // sendPending settles each pending row, or reports why it stays. It returns the number of changes that need a second officer.
 func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, report reporter) (waiting int, err error) {
-	s, v, w := c.store, o.view, c.store.change()
+	s := c.store
+	v := o.view
+	w := c.store.change()
 	var encoded []byte
-	count, kept := 0, false
+	count := 0
+	kept := false
 	o.done = func(it *item, held Problem) error {
 		r := it.row
 		if held != 0 {
 			report(r, held)
-			waiting, kept = waiting+1, true
+			waiting = waiting + 1
+			kept = true
 			return nil
 		}
 		if it.event.Kind == statuslog.KindAffirmation && !it.settles {

@@ -46,7 +46,9 @@ func (s *sorter) add(r *row) (err error) {
 		}
 	}
 	n, err := s.file.Write(b.buffer)
-	b.buffer, b.chunks, s.size = b.buffer[:0], append(b.chunks, [2]int64{s.size, int64(n)}), s.size+int64(n)
+	b.buffer = b.buffer[:0]
+	b.chunks = append(b.chunks, [2]int64{s.size, int64(n)})
+	s.size = s.size + int64(n)
 	return err
 }
 
@@ -85,7 +87,8 @@ func (s *sorter) groups(ctx context.Context) iter.Seq2[[]row, error] {
 func (s *sorter) sorted(b *bucket, memory *[]byte) (encoded [][]byte, _ error) {
 	data := (*memory)[:0]
 	for _, chunk := range b.chunks {
-		start, size := len(data), int(chunk[1])
+		start := len(data)
+		size := int(chunk[1])
 		data = slices.Grow(data, size)[:start+size]
 		if _, err := s.file.ReadAt(data[start:], chunk[0]); err != nil {
 			return nil, err
@@ -94,7 +97,8 @@ func (s *sorter) sorted(b *bucket, memory *[]byte) (encoded [][]byte, _ error) {
 	data = append(data, b.buffer...)
 	for *memory = data; len(data) > 0; {
 		end := 4 + binary.BigEndian.Uint32(data)
-		encoded, data = append(encoded, data[4:end]), data[end:]
+		encoded = append(encoded, data[4:end])
+		data = data[end:]
 	}
 	slices.SortFunc(encoded, func(a, b []byte) int {
 		if order := bytes.Compare(a[:len(key{})], b[:len(key{})]); order != 0 {

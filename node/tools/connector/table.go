@@ -20,14 +20,16 @@ func (c *Connector) compare(ctx context.Context, a *authority) (*reading, error)
 		return nil, err
 	}
 	defer whole.rows.close()
-	out, v := *whole, c.store.view()
+	out := *whole
+	v := c.store.view()
 	out.rows = &sorter{dir: c.dir}
 	err = differences(ctx, v, whole.rows, out.rows.add)
 	if err = errors.Join(err, v.close()); err != nil {
 		out.rows.close()
 		return nil, err
 	}
-	out.ended, out.took = time.Now(), time.Since(start)
+	out.ended = time.Now()
+	out.took = time.Since(start)
 	return &out, nil
 }
 
@@ -91,7 +93,9 @@ func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool)
 	if in.rows.rows == 0 {
 		return nil
 	}
-	v, w, pass := c.store.view(), c.store.change(), c.store.Pass+1
+	v := c.store.view()
+	w := c.store.change()
+	pass := c.store.Pass + 1
 	defer func() { err = errors.Join(err, v.close()) }()
 	var encoded []byte
 	var dropped [][]string
@@ -101,9 +105,11 @@ func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool)
 		}
 		r := merge(group)
 		if r.at == 0 {
-			r.at, r.undated = in.AsOf.UnixMicro(), true
+			r.at = in.AsOf.UnixMicro()
+			r.undated = true
 		}
-		pending, settled := v.row(tablePending, r.key), v.row(tableSettled, r.key)
+		pending := v.row(tablePending, r.key)
+		settled := v.row(tableSettled, r.key)
 		last := cmp.Or(pending, settled)
 		if !comparison && (!r.partial(last) || (c.failed && r.status == statuslog.StatusValid)) { // only a source that is whole may lift
 			continue
@@ -123,9 +129,11 @@ func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool)
 		default:
 			continue
 		}
-		c.store.Pass, c.unsettled = pass, true
+		c.store.Pass = pass
+		c.unsettled = true
 		if len(dropped) == maxLimit {
-			err, dropped = c.noteDropped(dropped), nil
+			err = c.noteDropped(dropped)
+			dropped = nil
 		}
 		if err := cmp.Or(err, w.commitIfLarge()); err != nil {
 			return err

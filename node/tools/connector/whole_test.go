@@ -18,11 +18,15 @@ import (
 
 // withheldRows has a limit on rows in MariaDB, and a policy in PostgreSQL.
 func withheldRows(o *office) {
-	hide, show, cause := "SET GLOBAL sql_select_limit = 3", "SET GLOBAL sql_select_limit = DEFAULT", "3 of 100 rows"
+	hide := "SET GLOBAL sql_select_limit = 3"
+	show := "SET GLOBAL sql_select_limit = DEFAULT"
+	cause := "3 of 100 rows"
 	if !o.mySQL() {
 		o.sql("CREATE ROLE r$T LOGIN PASSWORD '%s'; GRANT SELECT ON $T TO r$T; CREATE POLICY p ON $T USING (n < 3)", servers.DatabasePassword)
 		o.database.Address = strings.Replace(o.db.Address, "hutong:", "r"+o.table+":", 1)
-		hide, show, cause = "ALTER TABLE $T ENABLE ROW LEVEL SECURITY", "ALTER TABLE $T DISABLE ROW LEVEL SECURITY", "row-level security"
+		hide = "ALTER TABLE $T ENABLE ROW LEVEL SECURITY"
+		show = "ALTER TABLE $T DISABLE ROW LEVEL SECURITY"
+		cause = "row-level security"
 	}
 	fails := func() {
 		o.Helper()
@@ -99,7 +103,9 @@ func changingTable(o *office) {
 
 // serversZone has a query that depends on the session's zone, and another zone for the times without one.
 func serversZone(o *office) {
-	o.cfg.Zone, o.cfg.Poll = must(source.ParseZone("+12:00")), time.Hour // no comparison follows the first
+	// no comparison follows the first
+	o.cfg.Zone = must(source.ParseZone("+12:00"))
+	o.cfg.Poll = time.Hour
 	o.database.Zone = o.cfg.Zone
 	zoned := "timestamptz"
 	if o.mySQL() {

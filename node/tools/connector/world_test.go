@@ -146,7 +146,8 @@ func (o *office) set(word, where string) {
 
 // open returns a connector and the function that closes it.
 func (o *office) open() (*connector.Connector, func()) {
-	cfg, db := o.cfg, must(source.NewDatabase(o.database))
+	cfg := o.cfg
+	db := must(source.NewDatabase(o.database))
 	if cfg.Source == nil {
 		cfg.Source = db
 	}

@@ -67,7 +67,9 @@ func killed(o *office, program string) {
 		cmd := exec.Command(program, "issuer", "sync", "--once", "--node", proxy.URL, "--state", o.cfg.Dir, "--query", o.database.Query,
 			"--limit", "100000")
 		var output strings.Builder
-		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), "HUTONG_TOKEN="+o.Token, "HUTONG_DATABASE="+o.db.Address), &output, &output
+		cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+o.Token, "HUTONG_DATABASE="+o.db.Address)
+		cmd.Stdout = &output
+		cmd.Stderr = &output
 		must(0, cmd.Start())
 		kill(cmd.Process)
 		err := cmd.Wait()
@@ -108,7 +110,8 @@ func twoAtOnce(o *office) {
 	var read, ended sync.WaitGroup
 	read.Add(2)
 	for range 2 {
-		o.cfg.Dir, o.cfg.Source = o.TempDir(), meeting{db, sync.OnceFunc(func() {
+		o.cfg.Dir = o.TempDir()
+		o.cfg.Source = meeting{db, sync.OnceFunc(func() {
 			read.Done()
 			read.Wait()
 		})}

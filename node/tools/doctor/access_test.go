@@ -14,12 +14,15 @@ func TestSettingsFindings(t *testing.T) {
 		change func(*api.SettingsState)
 		want   string // the check of the only problem
 	}{
-		"all equal":             {func(*api.SettingsState) {}, ""},
-		"a missed removal":      {func(s *api.SettingsState) { s.InForce.Removals = trust.Digest{2} }, "settings"},
-		"a mirror that follows": {func(s *api.SettingsState) { s.Peers[0].Has, s.Peers[0].Following = api.SettingsStamp{}, true }, ""},
-		"not replicated":        {func(s *api.SettingsState) { s.Replicated = false }, "settings"},
-		"restored":              {func(s *api.SettingsState) { s.Restored = 1 }, "access"},
-		"a peer must restart":   {func(s *api.SettingsState) { s.Peers[0].Has.Restart = []string{"stores"} }, "restart"},
+		"all equal":        {func(*api.SettingsState) {}, ""},
+		"a missed removal": {func(s *api.SettingsState) { s.InForce.Removals = trust.Digest{2} }, "settings"},
+		"a mirror that follows": {func(s *api.SettingsState) {
+			s.Peers[0].Has = api.SettingsStamp{}
+			s.Peers[0].Following = true
+		}, ""},
+		"not replicated":      {func(s *api.SettingsState) { s.Replicated = false }, "settings"},
+		"restored":            {func(s *api.SettingsState) { s.Restored = 1 }, "access"},
+		"a peer must restart": {func(s *api.SettingsState) { s.Peers[0].Has.Restart = []string{"stores"} }, "restart"},
 	} {
 		stamp := api.SettingsStamp{Number: 1, Digest: trust.Digest{1}}
 		s := &api.SettingsState{InForce: stamp, Replicated: true, Peers: []api.SettingsPeer{{Name: "node-2", LastContact: 1, Has: stamp}}}

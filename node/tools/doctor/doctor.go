@@ -125,7 +125,8 @@ func ExamineAll(ctx context.Context, nodes []Options) *Report {
 		for _, f := range r.Findings {
 			at := slices.IndexFunc(all.Findings, func(g Finding) bool { return g.Level == f.Level && g.Check == f.Check && g.Symptom == f.Symptom })
 			if at < 0 {
-				at, all.Findings = len(all.Findings), append(all.Findings, f)
+				at = len(all.Findings)
+				all.Findings = append(all.Findings, f)
 			}
 			all.Findings[at].At = append(all.Findings[at].At, nodes[i].Node)
 		}

@@ -16,10 +16,14 @@ import (
 
 // The command's script doctor.txtar covers real files and nodes.
 func TestFindings(t *testing.T) {
-	const now, day = 1_800_000_000, 86400
+	const (
+		now = 1_800_000_000
+		day = 86400
+	)
 	type state = api.ProvinceState
 	province := func(p state) func(*Report) {
-		p.Province, p.List = "440000", 1
+		p.Province = "440000"
+		p.List = 1
 		if p.Status == "" {
 			p.Status = "admitted"
 		}

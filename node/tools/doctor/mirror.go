@@ -16,7 +16,8 @@ func adviseMirror(findings []Finding, m *api.MirrorState) {
 	for i := range findings {
 		switch f := &findings[i]; {
 		case m.LastError != "" && slices.Contains([]string{"caught-up", "national-list", "freshness"}, f.Check):
-			f.Who, f.Remedy = mendUpstream.who, mendUpstream.remedy
+			f.Who = mendUpstream.who
+			f.Remedy = mendUpstream.remedy
 		case f.Remedy == readLog.remedy:
 			f.Remedy = mendMirror.remedy
 		}

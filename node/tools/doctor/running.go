@@ -152,7 +152,8 @@ func (r *Report) metrics(text string, now trust.Time) {
 	if free, ok := m["hutong_disk_free_bytes"]; ok {
 		r.disk(free, m["hutong_disk_size_bytes"])
 	}
-	open, limit := m["process_open_fds"], m["process_max_fds"]
+	open := m["process_open_fds"]
+	limit := m["process_max_fds"]
 	if limit > 0 && open > 0.8*limit {
 		r.add(Warning, "open-files", fmt.Sprintf("the node has %d of at most %d files open", int64(open), int64(limit)),
 			advice{administrator, "Raise LimitNOFILE with `systemctl edit hutong` and restart the node."})

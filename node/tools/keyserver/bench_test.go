@@ -62,7 +62,8 @@ func BenchmarkSign(b *testing.B) {
 
 // BenchmarkSync appends a line to a file and syncs it.
 func BenchmarkSync(b *testing.B) {
-	f, line := trusttest.Must(os.Create(filepath.Join(b.TempDir(), "record"))), make([]byte, 550)
+	f := trusttest.Must(os.Create(filepath.Join(b.TempDir(), "record")))
+	line := make([]byte, 550)
 	defer f.Close()
 	for b.Loop() {
 		_, err := f.Write(line)
@@ -84,11 +85,15 @@ func keyOfChild(b *testing.B) *sm2sig.PrivateKey {
 	}
 	child := exec.Command(trusttest.Must(os.Executable()), "-test.run=^$", "-test.bench=^BenchmarkSign$")
 	child.Env = append(os.Environ(), childVariable+"=1")
-	in, out := trusttest.Must(child.StdinPipe()), trusttest.Must(child.StderrPipe())
+	in := trusttest.Must(child.StdinPipe())
+	out := trusttest.Must(child.StderrPipe())
 	if err := child.Start(); err != nil {
 		b.Fatal(err)
 	}
-	b.Cleanup(func() { _, _ = in.Close(), child.Wait() })
+	b.Cleanup(func() {
+		_ = in.Close()
+		_ = child.Wait()
+	})
 	socket, err := bufio.NewReader(out).ReadString('\n')
 	if err != nil {
 		b.Fatalf("starting the key server: %v", err)

@@ -94,7 +94,8 @@ func (f *masterFile) unwrap(w wrapper) (m masters, err error) {
 func (m masters) wrap(passphrase []byte, settings *sdf.Settings) (*masterFile, error) {
 	f := &masterFile{Version: 1, Device: settings}
 	if settings == nil {
-		f.Salt, f.Rounds = random(16), rounds
+		f.Salt = random(16)
+		f.Rounds = rounds
 	}
 	w, device, err := f.wrapper(passphrase)
 	if err != nil {
@@ -179,6 +180,7 @@ func Clone(dir, newDir string) error {
 	if err != nil {
 		return err
 	}
-	f.Offline, f.Unused = nil, true
+	f.Offline = nil
+	f.Unused = true
 	return f.create(newDir)
 }

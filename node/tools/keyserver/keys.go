@@ -105,7 +105,8 @@ func (s *Server) decrypt(f *keyclient.File, by string) (*key, error) {
 	if k, found := s.keys.Load(name); found {
 		return k.(*key), nil
 	}
-	k, cipher := new(key), s.cipher(f.Role)
+	k := new(key)
+	cipher := s.cipher(f.Role)
 	if cipher == nil {
 		return nil, errForeign
 	}
@@ -163,7 +164,10 @@ func (s *Server) create(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 		return nil, err
 	}
 	f.Encrypted = s.cipher(f.Role).Encrypt(text, f.Context())
-	e.Op, e.Key, e.Role, e.Origin = keylog.OpCreate, f.ID, f.Role, &c.Origin
+	e.Op = keylog.OpCreate
+	e.Key = f.ID
+	e.Role = f.Role
+	e.Origin = &c.Origin
 	return f.Marshal(), nil
 }
 
@@ -188,7 +192,8 @@ func (s *Server) fill(request frame.Frame, f *keyclient.File, c *content) (err e
 		}
 	case s.device != nil:
 		if c.Origin.Index, f.Public, err = s.unusedKey(f.Role); err == nil {
-			f.ID, c.Secret = f.Public.ID(), random(32)
+			f.ID = f.Public.ID()
+			c.Secret = random(32)
 		}
 		return err
 	default:
@@ -196,7 +201,8 @@ func (s *Server) fill(request frame.Frame, f *keyclient.File, c *content) (err e
 			return err
 		}
 	}
-	f.Public, f.ID = private.Public(), private.Public().ID()
+	f.Public = private.Public()
+	f.ID = private.Public().ID()
 	c.Secret, err = private.Scalar()
 	return err
 }

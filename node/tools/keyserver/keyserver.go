@@ -70,7 +70,8 @@ type Server struct {
 // Open locks the directory and unwraps the master keys. It returns sm2sig.ErrPassphrase for a wrong passphrase, and keylog.ErrDamaged
 // if the high-water marks cannot be trusted.
 func Open(cfg Config) (*Server, error) {
-	cfg.Logger, cfg.UsageLogMiB = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), cmp.Or(cfg.UsageLogMiB, DefaultUsageLogMiB)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.UsageLogMiB = cmp.Or(cfg.UsageLogMiB, DefaultUsageLogMiB)
 	if cfg.Roles == nil {
 		cfg.Roles = keyclient.NodeRoles
 	}

@@ -84,7 +84,9 @@ func TestHighWaterMarks(t *testing.T) {
 }
 
 func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
-	h, local, secret := keyservertest.Start(t), trusttest.NewKey(), []byte("a name and a number")
+	h := keyservertest.Start(t)
+	local := trusttest.NewKey()
+	secret := []byte("a name and a number")
 	file := must(h.Client.Import(keyclient.RoleStorage, "a.pem", local))
 	key := must(h.Client.Open(file))
 	if must(key.DeriveKey("hutong/v1/a")) != must(local.DeriveKey("hutong/v1/a")) {
@@ -155,7 +157,8 @@ func TestRolesAreBound(t *testing.T) {
 	f := must(keyclient.ParseFile(unseen))
 	f.Role = keyclient.RoleHead
 	want(t, "a changed role", node.Client.Check(f.Marshal()), refused)
-	f.Role, f.Public = keyclient.RoleSecret, nil
+	f.Role = keyclient.RoleSecret
+	f.Public = nil
 	want(t, "a key disguised as a secret", errOf(node.Client.Unwrap(f.Marshal())), refused)
 
 	node.Stop()
@@ -165,7 +168,8 @@ func TestRolesAreBound(t *testing.T) {
 }
 
 func TestDestroy(t *testing.T) {
-	h, local := keyservertest.Start(t), trusttest.NewKey()
+	h := keyservertest.Start(t)
+	local := trusttest.NewKey()
 	key := must(h.Client.Open(must(h.Client.Import(keyclient.RoleHead, "", local))))
 	want(t, "a second role", errOf(h.Client.Import(keyclient.RoleList, "", local)), refused)
 	must(h.Server.Destroy(key.Public().ID().Short(), "test"))

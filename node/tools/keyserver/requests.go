@@ -87,7 +87,8 @@ func (s *Server) use(request frame.Frame, e *keylog.Entry) ([]byte, error) {
 	if err != nil {
 		return nil, refuse(err)
 	}
-	e.Key, e.Role = f.ID, f.Role
+	e.Key = f.ID
+	e.Role = f.Role
 	if err := s.checkRole(f.Role); err != nil {
 		return nil, err
 	}
@@ -114,7 +115,8 @@ func compute(private privateKey, request frame.Frame, e *keylog.Entry) ([]byte, 
 	switch request.Code {
 	case frame.Sign:
 		statement, err := policy.Sign(e.Role, request.Data)
-		e.Kind, e.HighWaterMark = statement.Kind, statement.HighWaterMark
+		e.Kind = statement.Kind
+		e.HighWaterMark = statement.HighWaterMark
 		if err != nil {
 			return nil, refuse(err)
 		}

@@ -97,7 +97,8 @@ func (s *Server) flush(ctx context.Context) error {
 func (s *Server) serveConnection(ctx context.Context, conn net.Conn) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	by, in := userName(peerUID(conn)), bufio.NewReader(conn)
+	by := userName(peerUID(conn))
+	in := bufio.NewReader(conn)
 	for conn.SetReadDeadline(time.Now().Add(idleTimeout)) == nil {
 		request, err := frame.Read(in)
 		if err != nil {

@@ -33,7 +33,8 @@ func (s answerer) Ask(_ context.Context, q query.Query) query.Answer {
 		s.log.Error("reading the database", "error", err)
 		a = query.Answer{Outcome: query.TryLater}
 	}
-	a.ID, a.Outcome = q.ID, cmp.Or(a.Outcome, query.Answered)
+	a.ID = q.ID
+	a.Outcome = cmp.Or(a.Outcome, query.Answered)
 	return a
 }
 
@@ -58,13 +59,15 @@ func (s answerer) answer(q *query.Query) (a query.Answer, err error) {
 	case query.Status:
 		a.Status = first.status()
 	case query.Info:
-		a.Status, a.Fields = first.status(), first.Fields
+		a.Status = first.status()
+		a.Fields = first.Fields
 		maps.DeleteFunc(a.Fields, func(name, _ string) bool { return len(q.Wanted) > 0 && !slices.Contains(q.Wanted, name) })
 	case query.Compare:
 		a.Match = first.compare(q)
 		for _, l := range found {
 			if l.compare(q) == query.Same && a.Status != "active" {
-				a.Match, a.Status = query.Same, l.status()
+				a.Match = query.Same
+				a.Status = l.status()
 			}
 		}
 	case query.Copy:
@@ -75,7 +78,8 @@ func (s answerer) answer(q *query.Query) (a query.Answer, err error) {
 
 // find returns the licence with the query's identifier, or else the holder's licences of its type.
 func (s *Store) find(q *query.Query) (found []*Licence, err error) {
-	id, number := cmp.Or(q.Identifier, q.Fields[dialect.Identifier]), cmp.Or(q.Holder.Number, q.Fields[dialect.HolderNumber])
+	id := cmp.Or(q.Identifier, q.Fields[dialect.Identifier])
+	number := cmp.Or(q.Holder.Number, q.Fields[dialect.HolderNumber])
 	if id != "" || number == "" {
 		l, err := s.licence(id)
 		return []*Licence{l}, err

@@ -62,7 +62,8 @@ func readLicence(file []byte) (*Licence, error) {
 	}
 	l := &Licence{Fields: map[string]string{}, From: c.NotBefore, Until: c.Expires, Signer: c.KID}
 	for _, claim := range c.Face {
-		name, value := dialect.LongName(claim.Name), strings.TrimSpace(claim.Value)
+		name := dialect.LongName(claim.Name)
+		value := strings.TrimSpace(claim.Value)
 		if name == "" || value == "" {
 			continue
 		}
@@ -74,7 +75,8 @@ func readLicence(file []byte) (*Licence, error) {
 	if !c.CopyUntil.IsZero() || l.Fields["certificateCopyCause"] != "" {
 		return nil, trust.Refuse(trust.Malformed, "the file is an annotated copy, not an original")
 	}
-	l.Fields[dialect.Identifier], l.Fields[dialect.TypeCode] = id.Text(), id.Type
+	l.Fields[dialect.Identifier] = id.Text()
+	l.Fields[dialect.TypeCode] = id.Type
 	return l, nil
 }
 

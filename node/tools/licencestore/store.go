@@ -96,7 +96,8 @@ func Open(dir string, protector keyfile.Protector, sealers ...copies.Sealer) (*S
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("checking that %s belongs to the database in %s: %w", keyFile, dir, err), s.Close())
 	}
-	s.protector, s.sealers = protector, sealers
+	s.protector = protector
+	s.sealers = sealers
 	return s, closer.Close()
 }
 
@@ -119,7 +120,8 @@ func open(dir string, protector keyfile.Protector, o *pebble.Options) (*Store, e
 	}
 	valueKey := sm3.HMAC(secret.Bytes(), []byte("hutong store values"))
 	s := &Store{dir: dir, indexKey: sm3.HMAC(secret.Bytes(), []byte("hutong store keys")), cipher: sm4.New([sm4.KeySize]byte(valueKey[:]))}
-	o.Logger, o.FormatMajorVersion = quiet{pebble.DefaultLogger}, pebbledb.Format
+	o.Logger = quiet{pebble.DefaultLogger}
+	o.FormatMajorVersion = pebbledb.Format
 	if s.db, err = pebble.Open(filepath.Join(dir, databaseDir), o); err != nil {
 		return nil, fmt.Errorf("opening the database in %s, which only one process may use: %w", dir, err)
 	}
@@ -165,7 +167,8 @@ func (s *Store) Add(file []byte) (*Licence, error) {
 		}
 		value := file
 		for _, key := range s.keys(l) {
-			err, value = errors.Join(err, b.Set(key, s.cipher.Encrypt(value, key), nil)), record
+			err = errors.Join(err, b.Set(key, s.cipher.Encrypt(value, key), nil))
+			value = record
 		}
 		return err
 	})

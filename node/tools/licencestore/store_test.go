@@ -24,7 +24,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-const kind, name, number = "11100000000013127D001", "示例甲", "99000019900101001X"
+const (
+	kind   = "11100000000013127D001"
+	name   = "示例甲"
+	number = "99000019900101001X"
+)
 
 var (
 	protector = keyfile.Under("test")
@@ -95,7 +99,11 @@ func TestBothDialects(t *testing.T) {
 			{query.Query{Operation: query.Copy, Identifier: id(1), Format: "pdf"}, "answered"},
 		} {
 			q := c.q
-			q.ID, q.From, q.Authority, q.Type, q.Purpose = query.NewID(), "310000", identifier.USCC(issuer.Code), kind, "示例事项"
+			q.ID = query.NewID()
+			q.From = "310000"
+			q.Authority = identifier.USCC(issuer.Code)
+			q.Type = kind
+			q.Purpose = "示例事项"
 			a := node.Ask(t.Context(), q)
 			got := strings.TrimSpace(cmp.Or(string(a.Match), string(a.Outcome)) + " " + a.Status)
 			if !strings.HasPrefix(got, c.want) {
@@ -128,7 +136,8 @@ func TestTokensAndUploads(t *testing.T) {
 		{"/license/national/queryinfo", AdminTokenFile, query, "未获得授权"},
 		{"/license/national/queryinfo", NodeTokenFile, query, name},
 	} {
-		r, w := httptest.NewRequest("POST", c.path, bytes.NewReader(c.body)), httptest.NewRecorder()
+		r := httptest.NewRequest("POST", c.path, bytes.NewReader(c.body))
+		w := httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(must(os.ReadFile(filepath.Join(s.dir, c.token))))))
 		handler.ServeHTTP(w, r)
 		if !strings.Contains(w.Body.String(), c.want) {

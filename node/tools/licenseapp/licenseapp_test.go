@@ -16,7 +16,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-const kind, localNumber, number = "11990000000000001G001", "440300202000000001", "990000199001010017"
+const (
+	kind        = "11990000000000001G001"
+	localNumber = "440300202000000001"
+	number      = "990000199001010017"
+)
 
 var (
 	issuer = trusttest.AuthorityCode("440000", 1)
@@ -40,7 +44,8 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewDecoder(r.Body).Decode(&in)
 	out := map[string]any{"ack_code": "SUCCESS", "errors": []any{}}
 	fail := func(message string) {
-		out["ack_code"], out["errors"] = "FAILURE", []any{map[string]string{"message": message}}
+		out["ack_code"] = "FAILURE"
+		out["errors"] = []any{map[string]string{"message": message}}
 	}
 	switch path := strings.TrimPrefix(r.URL.Path, "/license-app/v1/"); {
 	case path == "security/login":
@@ -63,7 +68,8 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case in["service_item_code"] != "M1" || in["biz_num"] != "C1" || in["operator"] == nil:
 		fail("参数错误")
 	case in["page_index"] == 1.0 && (in["license_code"] == localNumber || in["identity_number"] == number || in["identity_number"] == "E1"):
-		out["data"], out["total_count"] = []any{s.licence}, max(1, s.total)
+		out["data"] = []any{s.licence}
+		out["total_count"] = max(1, s.total)
 	default:
 		out["total_count"] = s.total
 	}
@@ -158,7 +164,8 @@ func TestResolve(t *testing.T) {
 func TestOneLoginRenewsTheTokenForAll(t *testing.T) {
 	s, a := start(t)
 	for round, closed := range []bool{false, false, true} {
-		s.token, s.closed = "ended", closed
+		s.token = "ended"
+		s.closed = closed
 		var group sync.WaitGroup
 		for range 16 {
 			group.Go(func() {

@@ -47,7 +47,8 @@ func (a *Adapter) licence(r record) (l adapter.Licence, err error) {
 	if l.Holders, err = r.holders(); err != nil {
 		return l, err
 	}
-	l.Identifier, l.Status = l.Fields[dialect.Identifier], r.status()
+	l.Identifier = l.Fields[dialect.Identifier]
+	l.Status = r.status()
 	return l, l.Check()
 }
 
@@ -90,7 +91,9 @@ var numberTypes = map[string]string{"10": "111", "49": "001"}
 
 func (r *record) holders() (all []query.Holder, _ error) {
 	split := func(text string) []string { return strings.Split(strings.ReplaceAll(text, "，", ","), ",") }
-	names, types, numbers := split(r.HolderNames), split(r.HolderTypes), split(r.HolderNumbers)
+	names := split(r.HolderNames)
+	types := split(r.HolderTypes)
+	numbers := split(r.HolderNumbers)
 	if len(numbers) == 1 {
 		names = []string{r.HolderNames} // a company's name may have a comma
 	}

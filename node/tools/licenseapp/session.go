@@ -93,7 +93,9 @@ func (a *Adapter) token(ctx context.Context, stale string) (string, error) {
 	if err == nil && (!e.succeeded() || e.Token == "") {
 		err = errors.New("the library refused the login")
 	}
-	s.token, s.failed, s.until = e.Token, err, time.Now().Add(tokenLifetime)
+	s.token = e.Token
+	s.failed = err
+	s.until = time.Now().Add(tokenLifetime)
 	if err != nil {
 		s.until = time.Now().Add(loginPause)
 	}
@@ -120,7 +122,8 @@ func (a *Adapter) call(ctx context.Context, path string, query url.Values, body 
 func (a *Adapter) send(ctx context.Context, path string, query url.Values, body any) (e envelope, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, callWithin)
 	defer cancel()
-	method, content := http.MethodGet, []byte(nil)
+	method := http.MethodGet
+	content := []byte(nil)
 	if body != nil {
 		method = http.MethodPost
 		content, _ = json.Marshal(body) // only strings and numbers

@@ -66,7 +66,9 @@ func oneLanguage(source string) (texts []string) {
 
 // arguments splits the JavaScript that follows an opening parenthesis at its outermost commas.
 func arguments(source string) (args []string) {
-	depth, from, quote := 0, 0, rune(0)
+	depth := 0
+	from := 0
+	quote := rune(0)
 	for i, r := range source {
 		switch {
 		case quote != 0:
@@ -76,7 +78,8 @@ func arguments(source string) (args []string) {
 		case r == '"' || r == '`':
 			quote = r
 		case depth == 0 && (r == ',' || r == ')'):
-			args, from = append(args, strings.TrimSpace(source[from:i])), i+1
+			args = append(args, strings.TrimSpace(source[from:i]))
+			from = i + 1
 			if r == ')' {
 				return args
 			}

@@ -98,7 +98,8 @@ func (x *extractor) visit(n ast.Node) bool {
 }
 
 func (x *extractor) call(c *ast.CallExpr) {
-	name, args := types.ExprString(c.Fun), c.Args
+	name := types.ExprString(c.Fun)
+	args := c.Args
 	ast.Inspect(c.Fun, x.visit)
 	switch {
 	case len(args) == 0 || forMachines.MatchString(name):

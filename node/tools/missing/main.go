@@ -51,7 +51,8 @@ func missing(root fs.FS, dirs []string) (lacking []text, err error) {
 	texts, err := extract(root, dirs)
 	for _, t := range texts {
 		if !known[t.key] {
-			lacking, known[t.key] = append(lacking, t), true
+			lacking = append(lacking, t)
+			known[t.key] = true
 		}
 	}
 	return lacking, err

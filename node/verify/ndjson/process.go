@@ -26,7 +26,9 @@ type Handler interface {
 func Process(ctx context.Context, in io.Reader, out io.Writer, h Handler) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	free, filled := make(chan *chunk, maxChunks+1), make(chan *chunk, maxChunks) // the final response may need an extra chunk
+	// the final response may need an extra chunk
+	free := make(chan *chunk, maxChunks+1)
+	filled := make(chan *chunk, maxChunks)
 	for range maxChunks {
 		free <- nil // allocated on demand: most streams need one
 	}

@@ -90,7 +90,8 @@ type million struct{ left int }
 
 func (m *million) Read(b []byte) (n int, err error) {
 	for n+2 <= len(b) && m.left > 0 {
-		b[n], b[n+1] = 'a', '\n'
+		b[n] = 'a'
+		b[n+1] = '\n'
 		n += 2
 		m.left--
 	}

@@ -43,7 +43,10 @@ type chunk struct {
 }
 
 func (p *chunk) reset() {
-	p.data, p.ends, p.lines, p.responses = reuse(p.data), p.ends[:0], p.lines[:0], reuse(p.responses)
+	p.data = reuse(p.data)
+	p.ends = p.ends[:0]
+	p.lines = p.lines[:0]
+	p.responses = reuse(p.responses)
 	clear(p.tooLong[:])
 }
 
@@ -90,7 +93,9 @@ func (r *reader) arrived() bool {
 
 // line reads one line into p. The last line needs no newline if the stream ends with io.EOF; after another error it is discarded.
 func (r *reader) line(p *chunk) error {
-	start, skipped, tooLong := len(p.data), 0, false
+	start := len(p.data)
+	skipped := 0
+	tooLong := false
 	for {
 		piece, err := r.in.ReadSlice('\n')
 		if tooLong {
@@ -98,7 +103,8 @@ func (r *reader) line(p *chunk) error {
 		} else {
 			p.data = append(p.data, piece...)
 			if tooLong = len(p.data)-start > MaxLine+2; tooLong { // allow for CRLF
-				skipped, p.data = len(p.data)-start, p.data[:start]
+				skipped = len(p.data) - start
+				p.data = p.data[:start]
 			}
 		}
 		switch {
@@ -114,7 +120,8 @@ func (r *reader) line(p *chunk) error {
 		}
 		text := bytes.TrimSuffix(bytes.TrimSuffix(p.data[start:], []byte("\n")), []byte("\r"))
 		if len(text) > MaxLine {
-			text, tooLong = nil, true
+			text = nil
+			tooLong = true
 		}
 		p.data = p.data[:start+len(text)]
 		p.tooLong[len(p.ends)] = tooLong

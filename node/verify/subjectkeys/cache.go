@@ -92,7 +92,8 @@ func Open(cfg Config) (*Cache, error) {
 		tried: map[listing]time.Time{},
 	}
 	for _, key := range cfg.Own {
-		c.held[key.Digest()], c.own[key.Digest()] = key, true
+		c.held[key.Digest()] = key
+		c.own[key.Digest()] = true
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("opening the subject keys: %w", err)
@@ -192,14 +193,16 @@ func wanted(view *registry.View) map[trust.Digest][]trust.Province {
 
 // claimDue returns the missing keys that are not in backoff, and marks their provinces as busy. It skips provinces that are already busy.
 func (c *Cache) claimDue(view *registry.View) map[trust.Province][]trust.Digest {
-	named, due := wanted(view), map[trust.Province][]trust.Digest{}
+	named := wanted(view)
+	due := map[trust.Province][]trust.Digest{}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for digest, codes := range named {
 		for _, code := range codes {
 			at := (listing{code, digest})
 			if c.held[digest] == nil && !c.busy[code] && time.Since(c.tried[at]) >= backoff {
-				due[code], c.tried[at] = append(due[code], digest), time.Now()
+				due[code] = append(due[code], digest)
+				c.tried[at] = time.Now()
 			}
 		}
 	}

@@ -128,8 +128,11 @@ func later(d time.Duration) {
 func TestCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		own, one, two := key(1), key(2), key(3)
-		b, s := &beliefs{}, &source{gives: map[trust.Digest]*statuslog.SubjectKey{}}
+		own := key(1)
+		one := key(2)
+		two := key(3)
+		b := &beliefs{}
+		s := &source{gives: map[trust.Digest]*statuslog.SubjectKey{}}
 		b.name(one)
 		dir := filepath.Join(t.TempDir(), "subject-keys")
 		cfg := Config{
@@ -190,7 +193,8 @@ func TestCache(t *testing.T) {
 
 // A stored file that does not contain the key of its name is ignored.
 func TestInvalidStoredKeys(t *testing.T) {
-	one, two := key(2), key(3)
+	one := key(2)
+	two := key(3)
 	protector := keyfile.Under("p")
 	dir := t.TempDir()
 	b := &beliefs{}
@@ -231,7 +235,8 @@ func (s stalling) SubjectKey(ctx context.Context, code trust.Province, d trust.D
 func TestStallingProvince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const slow trust.Province = "110000"
-		b, one := &beliefs{}, key(1)
+		b := &beliefs{}
+		one := key(1)
 		b.name(one, key(2), key(3), key(4), key(5))
 		stalled := &registry.Province{Code: slow, List: b.view.Provinces[there].List}
 		b.name(one)
@@ -256,7 +261,8 @@ func TestStallingProvince(t *testing.T) {
 }
 
 func TestWrongPassphraseCostsNoKey(t *testing.T) {
-	one, dir := key(1), t.TempDir()
+	one := key(1)
+	dir := t.TempDir()
 	open := func(passphrase string) *Cache {
 		t.Helper()
 		k, err := Open(Config{Dir: dir, Protector: keyfile.Under(passphrase), Logger: slog.New(slog.DiscardHandler)})

@@ -46,7 +46,8 @@ func walkBER(data []byte, depth int, left *int) (e berElement, ok bool) {
 		}
 		return berElement{data[2:end], end + 2, true}, true
 	}
-	start, length := 2, int64(data[1])
+	start := 2
+	length := int64(data[1])
 	if length > 0x80 {
 		if start += int(length - 0x80); start > 6 || start > len(data) {
 			return e, false

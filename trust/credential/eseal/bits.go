@@ -21,7 +21,8 @@ func (r *reader) bits(what string) []byte {
 		r.malformed("%s, want a BIT STRING", what)
 		return nil
 	}
-	unused, bits := int(content[0]), []byte(content[1:])
+	unused := int(content[0])
+	bits := []byte(content[1:])
 	switch {
 	case unused == 0:
 	case unused < 8 && len(bits) > 0 && bits[len(bits)-1]&(1<<unused-1) == 0:
@@ -45,7 +46,8 @@ func (r *reader) timeStamp() []byte {
 
 // signatureValue reads a BIT STRING that contains an SM2 signature: r ‖ s, or a SEQUENCE if it is longer than that.
 func (r *reader) signatureValue(what string) []byte {
-	bits, size := r.bits(what), sm2sig.RawSize
+	bits := r.bits(what)
+	size := sm2sig.RawSize
 	if len(bits) > size {
 		size = declaredSize(bits)
 	}

@@ -28,7 +28,8 @@ func TestReadBits(t *testing.T) {
 	} {
 		r := reader{rest: append([]byte{3, byte(len(c.content))}, c.content...), findings: new(findings)}
 		got := r.bits("value")
-		defects, err := r.defects, r.err
+		defects := r.defects
+		err := r.err
 		if (err == nil) != (c.want != nil) || !bytes.Equal(got, c.want) || !slices.Equal(defects, c.defects) {
 			t.Errorf("bits(%x) = %x, %v, %v, want %x, %v", c.content, got, defects, err, c.want, c.defects)
 		}

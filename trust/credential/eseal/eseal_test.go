@@ -43,7 +43,8 @@ func TestParseSealRejects(t *testing.T) {
 		s.Maker = a.Maker
 		return s.Make(t)
 	}
-	v1, v4 := makeSeal(ofdtest.Seal{Version: 1}), makeSeal(ofdtest.Seal{Version: 4})
+	v1 := makeSeal(ofdtest.Seal{Version: 1})
+	v4 := makeSeal(ofdtest.Seal{Version: 4})
 	info := func(f func([][]byte) [][]byte) []byte {
 		return rewrap(t, v4, func(e [][]byte) [][]byte { return append([][]byte{rewrap(t, e[0], f)}, e[1:]...) })
 	}

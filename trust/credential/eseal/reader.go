@@ -138,7 +138,8 @@ func (r *reader) enter(t asn1.Tag, what string) reader {
 	if e.loose {
 		r.note(NotDER)
 	}
-	inner.rest, r.rest = e.content, r.rest[e.size:]
+	inner.rest = e.content
+	r.rest = r.rest[e.size:]
 	return inner
 }
 

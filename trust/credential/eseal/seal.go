@@ -107,9 +107,11 @@ func (s *Seal) readHeader(r reader) {
 func (s *Seal) readProperty(r reader) {
 	s.Type = r.integer("property type")
 	s.Name = r.text("property name")
-	listType, timeTag := 1, asn1.UTCTime
+	listType := 1
+	timeTag := asn1.UTCTime
 	if s.Version != V1 {
-		listType, timeTag = r.integer("certListType"), asn1.GeneralizedTime
+		listType = r.integer("certListType")
+		timeTag = asn1.GeneralizedTime
 	}
 	s.readSigners(r.sequence("certList"), listType)
 	s.Created = r.time(timeTag, "createDate")

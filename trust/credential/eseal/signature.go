@@ -46,7 +46,8 @@ func readSignature(r reader) *Signature {
 	g.Property = toSign.text("propertyInfo")
 	signer := &toSign // V1 has the signer inside toSign, later versions after it
 	if elements > 2 {
-		g.Version, signer = max(V4, seal.Version), &r
+		g.Version = max(V4, seal.Version)
+		signer = &r
 		g.Extensions = toSign.extensions()
 	}
 	g.Signer = signer.octets("signer's certificate")

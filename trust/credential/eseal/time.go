@@ -48,9 +48,11 @@ func ParseTimeText(s string) (t trust.Time, zoned, ok bool) {
 // time reads a UTCTime or GeneralizedTime. The number of digits decides whether the year has two or four. A type other than want,
 // or the digits of the other type, is a defect.
 func (r *reader) time(want asn1.Tag, what string) trust.Time {
-	kind, digits := asn1.GeneralizedTime, 14
+	kind := asn1.GeneralizedTime
+	digits := 14
 	if r.peek(asn1.UTCTime) {
-		kind, digits = asn1.UTCTime, 12
+		kind = asn1.UTCTime
+		digits = 12
 	}
 	text := r.enter(kind, what).rest
 	found := len(text) - len(bytes.TrimLeft(text, "0123456789"))

@@ -24,7 +24,11 @@ func TestNames(t *testing.T) {
 }
 
 func TestDates(t *testing.T) {
-	const day, none, unreadable = "2026-05-31T16:00:00Z 2026-06-01T15:59:59Z", "none none", "unreadable unreadable"
+	const (
+		day        = "2026-05-31T16:00:00Z 2026-06-01T15:59:59Z"
+		none       = "none none"
+		unreadable = "unreadable unreadable"
+	)
 	for want, texts := range map[string][]string{
 		day:        {"2026-06-01", "20260601", "2026年6月1日", "2026/6/1", "2026.06.01", "2026-06-01 00:00:00", "2026-06-01 0:00", "20260601000000", "2026-06-01T00:00:00.000+08:00", "2026-06-01 00:00:00+08", "2026-05-31 16:00:00+00"},
 		none:       {"", "长期", "null", "/", "9999-12-31", "10000-01-01 07:59:59+08", "0000-00-00 00:00:00", "1970-01-01 08:00:00", "1899-12-30", "infinity"},

@@ -28,7 +28,8 @@ const (
 // checkKind rejects input that a viewer would open as another kind of file than this package does.
 func (r reader) checkKind(text string) error {
 	trimmed := strings.TrimFunc(text, blank)
-	isPDF, matches := strings.HasPrefix(text, pdfMagic), true
+	isPDF := strings.HasPrefix(text, pdfMagic)
+	matches := true
 	switch r.as {
 	case AsZip:
 		matches = strings.HasPrefix(text, zipMagic)

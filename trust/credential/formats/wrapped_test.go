@@ -313,7 +313,8 @@ func TestTwoFormatsAtOnce(t *testing.T) {
 		"a PDF late in an OFD":   {string(slices.Concat(signed, named).Zip(t)), "", "ofd zip"},
 	} {
 		for _, as := range []string{"ofd", AsZip, AsMail, AsJSON, AsPDF, AsHTML} {
-			whole, part := strings.Contains(test.whole, as), strings.Contains(test.part, as)
+			whole := strings.Contains(test.whole, as)
+			part := strings.Contains(test.part, as)
 			c, err := ReadAs(test.text, strings.ToUpper(as), nil)
 			if (err == nil) != (whole || part) || (err == nil && (c.PartOf != "") != part) {
 				t.Errorf("ReadAs(%s, %s): error %v, want it read whole: %v, as a part: %v", name, as, err, whole, part)

@@ -101,7 +101,10 @@ func TestCheckCharacterDetectsTypos(t *testing.T) {
 }
 
 func TestCreditCodeDetectsTypos(t *testing.T) {
-	const code, alphabet = "11430000006122244L", "0123456789ABCDEFGHJKLMNPQRTUWXY"
+	const (
+		code     = "11430000006122244L"
+		alphabet = "0123456789ABCDEFGHJKLMNPQRTUWXY"
+	)
 	for i := range len(code) {
 		for _, c := range alphabet {
 			if _, err := identifier.ParseUSCC(code[:i] + string(c) + code[i+1:]); byte(c) != code[i] && err == nil {

@@ -39,7 +39,11 @@ func ParseLicence(s string) (Licence, []Defect, error) {
 	if len(s) > maxLicence || len(pieces) != 10 {
 		return Licence{}, []Defect{NotAnIdentifier}, &RefusedError{NotAnIdentifier, what}
 	}
-	kind, issuer, serial, version, check := pieces[5], pieces[6], pieces[7], pieces[8], pieces[9]
+	kind := pieces[5]
+	issuer := pieces[6]
+	serial := pieces[7]
+	version := pieces[8]
+	check := pieces[9]
 	var defects []Defect
 	note := func(bad bool, d Defect) {
 		if bad {

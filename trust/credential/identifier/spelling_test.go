@@ -16,7 +16,8 @@ func TestSpellingsOfOneIdentifier(t *testing.T) {
 		Verbatim + rootless:             whole,
 		Verbatim + "1.2.156.3003.2.a_1": "1.2.156.3003.2.A_1",
 	} {
-		got, err := Canonical(text), Check(text)
+		got := Canonical(text)
+		err := Check(text)
 		if got != want || err != nil {
 			t.Errorf("Canonical(%q), Check = %q, %v, want %q, nil", text, got, err, want)
 		}

@@ -73,7 +73,8 @@ func (u USCC) Defects() []Defect {
 
 // usccCheck computes the check character of GB 32100 over 17 characters of the alphabet: weights 3^i mod 31.
 func usccCheck(first17 string) byte {
-	sum, weight := 0, 1
+	sum := 0
+	weight := 1
 	for i := range len(first17) {
 		sum += strings.IndexByte(usccAlphabet, first17[i]) * weight
 		weight = weight * 3 % 31

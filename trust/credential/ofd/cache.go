@@ -87,9 +87,12 @@ func (m *cache) put(key fileKey, k *cachedFile) {
 		return
 	}
 	if m.size+size > m.limit/2 {
-		m.old, m.young, m.size = m.young, map[fileKey]*cachedFile{}, 0
+		m.old = m.young
+		m.young = map[fileKey]*cachedFile{}
+		m.size = 0
 	}
-	m.young[key], m.size = k, m.size+size
+	m.young[key] = k
+	m.size = m.size + size
 }
 
 // observe records that a valid document of holder contains e, which must be hashed.
@@ -106,7 +109,8 @@ func (m *cache) observe(e *entry, holder string) {
 
 // isShared records that holder has the object with this digest, and reports whether enough holders have it. The caller holds mu.
 func (m *cache) isShared(digest []byte, holder string) bool {
-	what, whose := maphash.Bytes(m.seed, digest), maphash.String(m.seed, holder)
+	what := maphash.Bytes(m.seed, digest)
+	whose := maphash.String(m.seed, holder)
 	holders := m.sighted[what]
 	switch {
 	case slices.Contains(holders, whose):
@@ -177,6 +181,9 @@ func (e *entry) fill(h *header, file []byte) error {
 			return nil
 		}
 	}
-	e.data, e.digest, e.hashed, e.cached = k.data, k.digest, true, true
+	e.data = k.data
+	e.digest = k.digest
+	e.hashed = true
+	e.cached = true
 	return nil
 }

@@ -12,7 +12,10 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/certs"
 )
 
-const fontFile, photoFile = "Doc_0/Res/font.ttf", "Doc_0/Res/photo.jpg"
+const (
+	fontFile  = "Doc_0/Res/font.ttf"
+	photoFile = "Doc_0/Res/photo.jpg"
+)
 
 // useCache gives the test its own cache.
 func useCache(t *testing.T, limit int) *cache {
@@ -84,7 +87,8 @@ func TestCacheSharedParts(t *testing.T) {
 		if c.Digest != first.Digest {
 			t.Errorf("%s: the document has another digest with the memory than without", name)
 		}
-		signer, maker := a.Signer.Certificate, a.Maker.Certificate
+		signer := a.Signer.Certificate
+		maker := a.Maker.Certificate
 		if m.certificate(signer.Raw) == nil || m.certificate(maker.Raw) == nil || len(m.certificates) != 2 || c.Signer != m.certificate(signer.Raw).Certificate {
 			t.Errorf("%s: %d certificates are known, want those of signer and maker, and the document's to be one", name, len(m.certificates))
 		}
@@ -119,11 +123,15 @@ func TestCacheComparesBytes(t *testing.T) {
 
 // Both generations stay within the limit, and files in use survive longest.
 func TestCacheIsBounded(t *testing.T) {
-	const size, limit = 2000, 100_000
+	const (
+		size  = 2000
+		limit = 100_000
+	)
 	m := newCache(limit)
 	file := func(n int) *entry {
 		e := &entry{data: filler(size, byte(n)), key: fileKey{size, uint32(n)}, hashed: true}
-		e.digest[0], e.digest[1] = byte(n), byte(n>>8)
+		e.digest[0] = byte(n)
+		e.digest[1] = byte(n >> 8)
 		return e
 	}
 	right := func(*cachedFile) bool { return true }
@@ -151,7 +159,8 @@ func TestCacheIsBounded(t *testing.T) {
 	}
 	for n := range maxSightings + 10 {
 		e := file(n)
-		e.digest[2], e.key.crc = byte(n>>16), uint32(n+2000)
+		e.digest[2] = byte(n >> 16)
+		e.key.crc = uint32(n + 2000)
 		m.observe(e, "one")
 	}
 	if len(m.sighted) > maxSightings {

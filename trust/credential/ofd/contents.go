@@ -50,7 +50,8 @@ func (p *Package) readAll() (*contents, error) {
 		if d.signatures == "" || r.lists[d.signatures] {
 			continue
 		}
-		r.lists[d.signatures], r.structural[d.signatures] = true, true
+		r.lists[d.signatures] = true
+		r.structural[d.signatures] = true
 		entries, err := p.readList(d.signatures)
 		if err != nil {
 			return nil, err

@@ -31,7 +31,8 @@ func cost(t *testing.T, file []byte) budget.Work {
 // A file in a package is charged once, even if many others name it.
 func TestReadOnce(t *testing.T) {
 	const elements = 20_000
-	one, sixteen := cost(t, costly.OFD(t, 1, elements)), cost(t, costly.OFD(t, 16, elements))
+	one := cost(t, costly.OFD(t, 1, elements))
+	sixteen := cost(t, costly.OFD(t, 16, elements))
 	if one < 4*elements*budget.Element || sixteen > one+one/4 {
 		t.Errorf("a file of 4 signatures costs %d, one that names them 16 times %d", one, sixteen)
 	}

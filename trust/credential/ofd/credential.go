@@ -43,7 +43,8 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 		case r.signatures[first].xml.references.covered[s.valueFile]:
 			x.covered = append(x.covered, i)
 		default:
-			x.later, c.Later = append(x.later, i), append(c.Later, s.Signer)
+			x.later = append(x.later, i)
+			c.Later = append(c.Later, s.Signer)
 		}
 	}
 	for _, d := range p.defects {
@@ -66,7 +67,11 @@ func (m *Metadata) Describe(c *credential.Credential) error {
 	for _, d := range m.Defects {
 		c.Defects = append(c.Defects, credential.Defect{Code: "metadata", Detail: d})
 	}
-	c.Type, c.Authority, c.NotBefore, c.Expires, c.CopyUntil = m.TypeCode, m.AuthorityCode, m.From, m.Until, m.CopyUntil
+	c.Type = m.TypeCode
+	c.Authority = m.AuthorityCode
+	c.NotBefore = m.From
+	c.Expires = m.Until
+	c.CopyUntil = m.CopyUntil
 	c.CopyCauses = m.CopyCauses
 	if identifier.Check(identifier.Verbatim+m.Identifier) == nil {
 		c.Identifier = m.Identifier

@@ -41,7 +41,8 @@ func (p *Package) Resolve(base, ref string) (file string, found bool) {
 		_, found = p.byPath[file]
 		return file, found
 	}
-	near, far := path.Join(path.Dir(base), ref), path.Join("/", ref)
+	near := path.Join(path.Dir(base), ref)
+	far := path.Join("/", ref)
 	_, isNear := p.byPath[near]
 	_, isFar := p.byPath[far]
 	switch {
@@ -58,7 +59,8 @@ func (p *Package) Resolve(base, ref string) (file string, found bool) {
 			if found {
 				return near, false
 			}
-			file, found = between, true
+			file = between
+			found = true
 		}
 	}
 	return file, found
@@ -82,7 +84,8 @@ func (p *Package) readEntry() (documents []document, items []Item, err error) {
 			if len(documents) == maxDocuments {
 				return trust.Refuse(trust.TooLarge, "OFD.xml has more than %d documents", maxDocuments)
 			}
-			documents, root = append(documents, document{}), ""
+			documents = append(documents, document{})
+			root = ""
 		}
 		return nil
 	}, func(e *element) error {

@@ -10,7 +10,8 @@ import (
 
 // Open never panics, agrees with a streaming reader, and nothing passes under an unrelated authority.
 func FuzzOpen(f *testing.F) {
-	a, stranger := ofdtest.NewAuthority(f, ""), ofdtest.NewAuthority(f, "")
+	a := ofdtest.NewAuthority(f, "")
+	stranger := ofdtest.NewAuthority(f, "")
 	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.Message, ofdtest.Bare} {
 		f.Add(ofdtest.Document("ZZBH", "1").Sign(f, ofdtest.Signing{Value: value(f, a, form)}).Zip(f))
 	}

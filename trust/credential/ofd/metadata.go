@@ -68,7 +68,8 @@ func (p *Package) readMetadata(items []Item) *Metadata {
 			m.Defects = append(m.Defects, "metadata-contradiction: "+path.Base(e.path))
 			break
 		}
-		m.File, m.Items = e.path, side
+		m.File = e.path
+		m.Items = side
 	}
 	if len(m.Items) == 0 {
 		return nil
@@ -126,7 +127,8 @@ func (m *Metadata) readFields() {
 	if err != nil && !slices.ContainsFunc(defects, hidesCodes) {
 		// Only the check character, serial or version is wrong, as reported above. Type and issuer are still usable.
 		pieces := strings.Split(m.Identifier, ".")
-		licence.Type, licence.Issuer = pieces[5], pieces[6]
+		licence.Type = pieces[5]
+		licence.Issuer = pieces[6]
 	} else if err != nil {
 		return
 	}

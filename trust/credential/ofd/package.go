@@ -107,7 +107,8 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 		}
 		e := new(entry) // check directories too: their compressed data could hide content
 		if !isDir {
-			e, at = &p.entries[at], at+1
+			e = &p.entries[at]
+			at = at + 1
 		}
 		if err := e.fill(h, file); err != nil {
 			return nil, err

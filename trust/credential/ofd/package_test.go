@@ -206,7 +206,8 @@ func TestOpenMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	runtime.ReadMemStats(&after)
-	got, most := after.TotalAlloc-before.TotalAlloc, uint64(4*2*len(data))
+	got := after.TotalAlloc - before.TotalAlloc
+	most := uint64(4 * 2 * len(data))
 	if got > most {
 		t.Errorf("Open and Verify allocate %d bytes, want at most %d", got, most)
 	}

@@ -81,7 +81,9 @@ func (j *verification) refusal() error {
 func (p *Package) digest(file string) trust.Digest {
 	e := &p.entries[p.byPath[file]]
 	if !e.hashed {
-		e.digest, e.hashed = sm3.Sum(e.data), true // Open already charged the budget for these bytes
+		// Open already charged the budget for these bytes
+		e.digest = sm3.Sum(e.data)
+		e.hashed = true
 	}
 	return e.digest
 }

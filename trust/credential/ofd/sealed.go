@@ -33,7 +33,8 @@ func (x sealed) under(c *credential.Credential, issuer int) *credential.Credenti
 		judged = append(judged, &r.signatures[i].Signature.Signature)
 	}
 	c = judged[0].AsIssuers(c, "ofd")
-	c.Sealed, c.Seals = &x, sealcheck.Seals(judged...)
+	c.Sealed = &x
+	c.Seals = sealcheck.Seals(judged...)
 	again := (credential.Defect{Code: "ofd", Detail: "signed-again"})
 	if r.signedAgain(issuer) && !slices.Contains(c.Defects, again) {
 		c.Defects = append(slices.Clip(c.Defects), again)
@@ -60,7 +61,8 @@ func (x *sealed) Stamped(by func() credential.SealTrust) trust.Time {
 
 // CheckSeals implements credential.Sealed.
 func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFinding) {
-	by, issuer := sealcheck.TrustOf(t), x.issuer()
+	by := sealcheck.TrustOf(t)
+	issuer := x.issuer()
 	r, err := x.p.verify(by, issuer, func(i int) bool { return i == issuer || slices.Contains(x.covered, i) })
 	if errors.Is(err, budget.ErrSpent) {
 		return []credential.SealFinding{{Code: credential.ContentUndecided, Detail: err.Error()}}

@@ -102,7 +102,8 @@ func (p *Package) show(paths []string) (*Shown, error) {
 	s := &Shown{Root: documents[0].roots[0], files: &Package{byPath: map[string]int{}}, folded: map[string]string{}}
 	for i, file := range paths {
 		s.files.entries = append(s.files.entries, entry{path: file, data: p.entries[p.byPath[file]].data})
-		s.files.byPath[file], s.folded[strings.ToLower(file)] = i, file
+		s.files.byPath[file] = i
+		s.folded[strings.ToLower(file)] = file
 	}
 	switch {
 	case !s.files.has(s.Root):
@@ -118,7 +119,8 @@ func (p *Package) show(paths []string) (*Shown, error) {
 func (s *Shown) File(base, ref string) (file string, data []byte) {
 	file, found := s.files.Resolve(base, ref)
 	if other := s.folded[strings.ToLower(file)]; !found && other != "" && other != file {
-		file, found = other, true
+		file = other
+		found = true
 	}
 	if !found {
 		return "", nil

@@ -20,7 +20,9 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 		return malformed("the entry %.64q has no local header", h.name)
 	}
 	local := before[h.offset:]
-	flags, name, extra := u16(local[6:]), u16(local[26:]), u16(local[28:])
+	flags := u16(local[6:])
+	name := u16(local[26:])
+	extra := u16(local[28:])
 	h.begin = h.offset + localSize + name + extra
 	h.end = h.begin + int(h.compressed)
 	h.hasDescriptor = flags&flagDescriptor != 0
@@ -40,7 +42,8 @@ func (h *header) readLocal(before []byte, b *budget.Budget) error {
 		return errEncrypted
 	}
 	// The CRC is not compared. A wrong CRC can make a reader reject the entry, but cannot change its content.
-	compressed, uncompressed := u32(local[18:]), u32(local[22:])
+	compressed := u32(local[18:])
+	uncompressed := u32(local[22:])
 	sound := readZip64(extras, &uncompressed, &compressed) || h.hasDescriptor
 	declared := compressed == h.compressed && uncompressed == h.uncompressed
 	// Streaming writers do not know the sizes yet and write zero or the zip64 marker.
@@ -100,7 +103,8 @@ func checkExtents(before []byte, headers []header) error {
 		if after := before[h.end:next]; (len(after) > 0 || h.hasDescriptor) && !h.isDescriptor(after) {
 			return malformed("the entry %.64q is followed by %d bytes that are not its data descriptor", h.name, len(after))
 		}
-		h.next, next = next, h.offset
+		h.next = next
+		next = h.offset
 	}
 	if next != 0 {
 		return malformed("%d bytes before the first entry", next)

@@ -126,7 +126,8 @@ func checkStreamed(t *testing.T, file []byte, p *ofd.Package) {
 	for rest := file; bytes.HasPrefix(rest, []byte("PK\x03\x04")); {
 		u16 := func(at int) int { return int(binary.LittleEndian.Uint16(rest[at:])) }
 		begin := 30 + u16(26) + u16(28)
-		name, described := string(rest[30:30+u16(26)]), u16(6)&8 != 0
+		name := string(rest[30 : 30+u16(26)])
+		described := u16(6)&8 != 0
 		source := bytes.NewReader(rest[begin:])
 		var data []byte
 		if u16(8) == 8 {

@@ -58,9 +58,11 @@ func TestTimeStamp(t *testing.T) {
 		v := value(t, a, ofdtest.V4)
 		v.Stamp = &c.stamp
 		s := &verify(t, ofdtest.Document().Sign(t, ofdtest.Signing{Value: v}).Zip(t), tr).Signatures[0]
-		want, source := trust.Time(ofdtest.Signed), "signature"
+		want := trust.Time(ofdtest.Signed)
+		source := "signature"
 		if c.code == sealcheck.CodeStamped {
-			want, source = at, "time-stamp"
+			want = at
+			source = "time-stamp"
 		}
 		if s.Outcome() != c.want || !s.Has(c.code) || s.SigningTime != want || s.TimeSource != source {
 			t.Errorf("%s: %v %v, signed %s from %q; want %v with %s, signed %s from %q", c.name, s.Outcome(), s.Checks, s.SigningTime, s.TimeSource, c.want, c.code, want, source)
@@ -70,7 +72,8 @@ func TestTimeStamp(t *testing.T) {
 
 // Parsing never panics, and no forged token verifies.
 func FuzzTimeStamp(f *testing.F) {
-	tsa, value := ofdtest.NewAuthority(f, "").Signer, []byte("value")
+	tsa := ofdtest.NewAuthority(f, "").Signer
+	value := []byte("value")
 	for _, s := range []ofdtest.Stamp{{By: tsa}, {By: tsa, Response: true}, {By: tsa, AfterTime: []byte{1, 1, 0xff}}} {
 		s.Time = ofdtest.Signed
 		f.Add(s.Make(f, value))
@@ -88,7 +91,8 @@ func FuzzTimeStamp(f *testing.F) {
 
 // TestTimeStampMutated flips every byte of a good stamp: it never gives another time.
 func TestTimeStampMutated(t *testing.T) {
-	tsa, value := ofdtest.NewAuthority(t, "").Signer, []byte("value")
+	tsa := ofdtest.NewAuthority(t, "").Signer
+	value := []byte("value")
 	der := ofdtest.Stamp{By: tsa, Time: ofdtest.Signed}.Make(t, value)
 	good := 0
 	for i := range der {

@@ -70,7 +70,9 @@ type verification struct {
 
 // read performs steps a and e: it parses the signature and compares it with its Signature.xml.
 func (j *verification) read(of *parts) {
-	j.ID, j.Type, j.File = j.listed.id, j.listed.kind, j.listed.file
+	j.ID = j.listed.id
+	j.Type = j.listed.kind
+	j.File = j.listed.file
 	if j.xml = j.p.signatureXML(of, j.File); j.xml.err != nil {
 		j.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, j.xml.err.Error())
 		return
@@ -84,7 +86,8 @@ func (j *verification) read(of *parts) {
 		j.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, j.value.err.Error())
 		return
 	}
-	j.files, j.valueFile = append(j.files, j.File, file), file
+	j.files = append(j.files, j.File, file)
+	j.valueFile = file
 	j.readable = true
 	content := eseal.NewContent(j.p.budget, j.xml.data)
 	content.SetSM3(j.xml.digest)
@@ -114,7 +117,8 @@ func (j *verification) readSealFile() {
 		j.Record(sealcheck.StepSealFile, sealcheck.Failed, sealcheck.CodeSealDiffers, "the seal file differs from the embedded seal")
 		return
 	}
-	j.files, j.sealFile = append(j.files, file), file
+	j.files = append(j.files, file)
+	j.sealFile = file
 	j.p.digest(file)
 	j.Pass(sealcheck.StepSealFile)
 }

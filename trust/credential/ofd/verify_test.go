@@ -62,14 +62,18 @@ func verify(t testing.TB, file []byte, trust sealcheck.Trust) *ofd.Report {
 func TestFormsPass(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	sealed := func(seal ofdtest.Seal, v ofdtest.Value) ofdtest.Value {
-		seal.Maker, seal.Signers, seal.Version = a.Maker, [][]byte{a.Signer.Certificate.Raw}, versionOf(v.Form)
-		v.Seal, v.Signer = seal.Make(t), a.Signer
+		seal.Maker = a.Maker
+		seal.Signers = [][]byte{a.Signer.Certificate.Raw}
+		seal.Version = versionOf(v.Form)
+		v.Seal = seal.Make(t)
+		v.Signer = a.Signer
 		return v
 	}
 	other := a.Issue(t, certs.Template{CommonName: "other", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
 	many := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{other.Certificate.Raw, a.Signer.Certificate.Raw}}
 	message := func(v ofdtest.Value) ofdtest.Value {
-		v.Form, v.Signer = ofdtest.Message, a.Signer
+		v.Form = ofdtest.Message
+		v.Signer = a.Signer
 		return v
 	}
 	for _, c := range []struct {
@@ -122,7 +126,8 @@ func TestFormsPass(t *testing.T) {
 
 // TestFlow introduces one fault at a time and checks that the right step reports it.
 func TestFlow(t *testing.T) {
-	a, stranger := ofdtest.NewAuthority(t, ""), ofdtest.NewAuthority(t, "")
+	a := ofdtest.NewAuthority(t, "")
+	stranger := ofdtest.NewAuthority(t, "")
 	signer := [][]byte{a.Signer.Certificate.Raw}
 	v4 := value(t, a, ofdtest.V4)
 	with := func(f func(*ofdtest.Value)) ofdtest.Signing {

@@ -70,7 +70,9 @@ func readDirectory(file []byte, b *budget.Budget) ([]header, error) {
 	if u16(end[4:]) != 0 || u16(end[6:]) != 0 || u16(end[8:]) != u16(end[10:]) {
 		return nil, malformed("the zip file spans several disks")
 	}
-	count, size, begin := uint64(u16(end[10:])), uint64(u32(end[12:])), uint64(u32(end[16:]))
+	count := uint64(u16(end[10:]))
+	size := uint64(u32(end[12:]))
+	begin := uint64(u32(end[16:]))
 	if locator := at - locatorSize; locator >= 0 && bytes.HasPrefix(file[locator:], []byte("PK\x06\x07")) {
 		if at, count, size, begin, err = readZip64End(file[:locator+locatorSize], count, size, begin); err != nil {
 			return nil, err
@@ -120,7 +122,9 @@ func readZip64End(before []byte, count, size, begin uint64) (at int, count64, si
 	}
 	at = int(offset)
 	end := before[at : len(before)-locatorSize]
-	count64, size64, begin64 = binary.LittleEndian.Uint64(end[32:]), binary.LittleEndian.Uint64(end[40:]), binary.LittleEndian.Uint64(end[48:])
+	count64 = binary.LittleEndian.Uint64(end[32:])
+	size64 = binary.LittleEndian.Uint64(end[40:])
+	begin64 = binary.LittleEndian.Uint64(end[48:])
 	agree := func(narrow, mark, wide uint64) bool { return narrow == mark || narrow == wide }
 	if !bytes.HasPrefix(end, []byte("PK\x06\x06")) || binary.LittleEndian.Uint64(end[4:]) != uint64(len(end)-12) ||
 		u32(end[16:]) != 0 || u32(end[20:]) != 0 || binary.LittleEndian.Uint64(end[24:]) != count64 ||
@@ -133,7 +137,8 @@ func readZip64End(before []byte, count, size, begin uint64) (at int, count64, si
 // readZip64 replaces each zip64 marker in numbers with the next value from the zip64 extra field.
 func readZip64(extra []byte, numbers ...*uint32) bool {
 	for len(extra) >= 4 {
-		id, size := u16(extra), u16(extra[2:])
+		id := u16(extra)
+		size := u16(extra[2:])
 		if size > len(extra)-4 {
 			break
 		}
@@ -166,7 +171,8 @@ func readZip64(extra []byte, numbers ...*uint32) bool {
 func otherPath(extra []byte, path string) bool {
 	const before = 5 // version, and the CRC of the header's path
 	for len(extra) >= 4 {
-		id, size := u16(extra), u16(extra[2:])
+		id := u16(extra)
+		size := u16(extra[2:])
 		if size > len(extra)-4 {
 			return false
 		}
@@ -193,7 +199,9 @@ func readEntry(rest []byte) (h header, length int, err error) {
 	if len(rest) < directorySize || !bytes.HasPrefix(rest, []byte("PK\x01\x02")) {
 		return h, 0, malformed("damaged central directory")
 	}
-	name, extra, comment := u16(rest[28:]), u16(rest[30:]), u16(rest[32:])
+	name := u16(rest[28:])
+	extra := u16(rest[30:])
+	comment := u16(rest[32:])
 	if length = directorySize + name + extra + comment; length > len(rest) {
 		return h, 0, malformed("damaged central directory")
 	}

@@ -40,12 +40,14 @@ func Read(file []byte, b *budget.Budget) (*credential.Credential, error) {
 	r := &reader{file: file, budget: b, sums: map[span]trust.Digest{}}
 	c, err := r.read()
 	if err != nil && len(r.sums) > 0 && b.Take(len(file), budget.Byte) == nil {
-		c, err = &credential.Credential{Format: Format, Digest: sm3.Sum(file), File: &credential.File{Flaw: err}}, nil
+		c = &credential.Credential{Format: Format, Digest: sm3.Sum(file), File: &credential.File{Flaw: err}}
+		err = nil
 	}
 	if err := cmp.Or(b.Err(), err); err != nil {
 		return nil, err
 	}
-	c.File.Ranges, c.File.Size = r.ranges(), len(file)
+	c.File.Ranges = r.ranges()
+	c.File.Size = len(file)
 	return c, nil
 }
 
@@ -128,10 +130,12 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 			read = new(sealcheck.Signature)
 			read.Record(sealcheck.StepStructure, sealcheck.Unknown, sealcheck.CodeMalformed, err.Error())
 		}
-		x.signatures, signers = append(x.signatures, read), append(signers, read.Signer)
+		x.signatures = append(x.signatures, read)
+		signers = append(signers, read.Signer)
 		x.ranges = append(x.ranges, credential.Range{Digest: r.sums[s.span], End: s.end})
 	}
-	own, c := framed[0], x.under(&credential.Credential{Format: Format, File: new(credential.File), Later: signers[1:]}, 0)
+	own := framed[0]
+	c := x.under(&credential.Credential{Format: Format, File: new(credential.File), Later: signers[1:]}, 0)
 	if value := x.signatures[0].Parsed.Sealed; value != nil && value.Property == CopyName {
 		// A copy needs no affirmation. If a later signature could extend it, so could anybody who hands in a file for sealing.
 		c.Later = nil
@@ -139,7 +143,8 @@ func (r *reader) credential(framed []signature) (*credential.Credential, error) 
 			return nil, err
 		}
 	}
-	value, later := bytes.TrimRight(own.value, "\x00"), r.file[own.end:]
+	value := bytes.TrimRight(own.value, "\x00")
+	later := r.file[own.end:]
 	if err := r.budget.Take(len(value)+len(later), budget.Byte); err != nil {
 		return nil, err
 	}

@@ -22,7 +22,10 @@ import (
 type objects = pdfbuild.Objects
 
 // The numbers of the first signature's dictionary and field.
-var value, field = pdftest.Document().Next(), pdftest.Document().Next() + 1
+var (
+	value = pdftest.Document().Next()
+	field = pdftest.Document().Next() + 1
+)
 
 func sealer(t ofdtest.T) func(pdfbuild.File, pdfbuild.Signature) pdfbuild.File {
 	by := ofdtest.Root(t, "signer")
@@ -70,7 +73,8 @@ func TestReadFindsTheSignature(t *testing.T) {
 }
 
 func TestReadRejects(t *testing.T) {
-	seal, plain := sealer(t), pdftest.Document()
+	seal := sealer(t)
+	plain := pdftest.Document()
 	good := seal(plain, pdfbuild.Signature{}).Data
 	ranged := func(change func(r *[4]int)) pdfbuild.File {
 		return seal(plain, pdfbuild.Signature{Range: func(r [4]int) [4]int {
@@ -82,7 +86,10 @@ func TestReadRejects(t *testing.T) {
 		r[2]++
 		r[3]--
 	})
-	const rewritten, unsigned = "saved anew", "no signature"
+	const (
+		rewritten = "saved anew"
+		unsigned  = "no signature"
+	)
 	for name, c := range map[string]struct {
 		file []byte
 		says string
@@ -122,7 +129,8 @@ func TestReadRejects(t *testing.T) {
 }
 
 func TestIssuerIsWhoSignedFirst(t *testing.T) {
-	first, second := sealer(t), sealer(t)
+	first := sealer(t)
+	second := sealer(t)
 	one := first(pdftest.Document(), pdfbuild.Signature{})
 	two := second(one, pdfbuild.Signature{})
 	three := first(two, pdfbuild.Signature{})

@@ -18,10 +18,17 @@ type sealed struct {
 // under returns a copy of c in which the signature with this index is the issuer's.
 func (x sealed) under(c *credential.Credential, issuer int) *credential.Credential {
 	x.issuer = issuer
-	s, own, file := x.signatures[issuer], x.ranges[issuer], *c.File
-	file.Own, file.Sealed, file.Revision, file.Partial = own.Digest, own.End, x.file[:own.End], own.End < len(x.file)
+	s := x.signatures[issuer]
+	own := x.ranges[issuer]
+	file := *c.File
+	file.Own = own.Digest
+	file.Sealed = own.End
+	file.Revision = x.file[:own.End]
+	file.Partial = own.End < len(x.file)
 	c = s.AsIssuers(c, "pdf")
-	c.Sealed, c.Seals, c.File = x, sealcheck.Seals(s), &file
+	c.Sealed = x
+	c.Seals = sealcheck.Seals(s)
+	c.File = &file
 	return c
 }
 

@@ -72,10 +72,12 @@ func (p *pose) onPaper(v vector) vector {
 
 // sees returns the point of the paper that lies in the direction x, y.
 func (p *pose) sees(x, y float64) (u, v float64) {
-	ray, height := p.onPaper(vector{x, y, 1}), 0.0
+	ray := p.onPaper(vector{x, y, 1})
+	height := 0.0
 	for range 5 {
 		t := (height - p.eye.z) / ray.z
-		u, v = p.eye.x+t*ray.x, p.eye.y+t*ray.y
+		u = p.eye.x + t*ray.x
+		v = p.eye.y + t*ray.y
 		height = 4 * p.bulge * min(u*u, 0.64)
 	}
 	return u, v
@@ -85,12 +87,15 @@ func (p *pose) sees(x, y float64) (u, v float64) {
 func (p *pose) shoot(paper *paper, width int, rng *rand.Rand) image.Image {
 	photo := image.NewYCbCr(image.Rect(0, 0, width, width*3/4), image.YCbCrSubsampleRatio420)
 	for i := range photo.Cb {
-		photo.Cb[i], photo.Cr[i] = 124, 131 // a warm lamp
+		// a warm lamp
+		photo.Cb[i] = 124
+		photo.Cr[i] = 131
 	}
 	const step = 8 // pixels between two traced rays; those between are interpolated
 	pixel := 1 / (focal * float64(width))
 	for row := range photo.Rect.Dy() {
-		y, left := float64(row-photo.Rect.Dy()/2)*pixel, float64(-width/2)*pixel
+		y := float64(row-photo.Rect.Dy()/2) * pixel
+		left := float64(-width/2) * pixel
 		u, v := p.sees(left, y)
 		for column := 0; column < width; column += step {
 			x := left + float64(column+step)*pixel
@@ -101,7 +106,8 @@ func (p *pose) shoot(paper *paper, width int, rng *rand.Rand) image.Image {
 				shade := (35+0.78*paper.shade(u+(nextU-u)*share, v+(nextV-v)*share))*light + 3*rng.NormFloat64()
 				photo.Y[row*photo.YStride+column+i] = byte(min(max(shade, 0), 255))
 			}
-			u, v = nextU, nextV
+			u = nextU
+			v = nextV
 		}
 	}
 	return photo

@@ -17,8 +17,10 @@ func newPlane(g gray) *plane {
 	p := &plane{gray: g, limits: newGray((g.width+7)/8, (g.height+7)/8)}
 	means := make([]float32, len(p.limits.pixels))
 	for i := range means {
-		left, top := i%p.limits.width*8, i/p.limits.width*8
-		sum, n := 0, 0
+		left := i % p.limits.width * 8
+		top := i / p.limits.width * 8
+		sum := 0
+		n := 0
 		for y := top; y < min(top+8, g.height); y += 2 {
 			part := g.row(y)[left:min(left+8, g.width)]
 			for _, shade := range part {
@@ -74,13 +76,15 @@ func (p *plane) findCorners(pay afford) {
 	for y := 1; y < p.height && len(found) <= maxCorners; y += 2 {
 		limits := p.limits.row(y >> 3)
 		var r runs
-		start, dark := 0, false
+		start := 0
+		dark := false
 		for x, shade := range p.row(y) {
 			if shade < limits[x>>3] == dark {
 				continue
 			}
 			r[0], r[1], r[2], r[3], r[4] = r[1], r[2], r[3], r[4], x-start
-			start, dark = x, !dark
+			start = x
+			dark = !dark
 			if dark || r[2] < 3 || !r.crossCorner() {
 				continue
 			}

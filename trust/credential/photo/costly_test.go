@@ -30,7 +30,8 @@ func TestCanceled(t *testing.T) {
 
 // texture returns blots of about size pixels. It has many false corners.
 func texture(width, height, size int) *image.Gray {
-	blots, g := newGray(width/size+2, height/size+2), image.NewGray(image.Rect(0, 0, width, height))
+	blots := newGray(width/size+2, height/size+2)
+	g := image.NewGray(image.Rect(0, 0, width, height))
 	_, _ = rand.NewChaCha8([32]byte{}).Read(blots.pixels) // never fails
 	for i := range g.Pix {
 		g.Pix[i] = blots.interpolate(float64(i%width)/float64(size)+1, float64(i/width)/float64(size)+1)

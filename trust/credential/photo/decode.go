@@ -70,7 +70,8 @@ func decodeMatrix(parser *decoder.BitMatrixParser) string {
 	var data []byte
 	corrector := reedsolomon.NewReedSolomonDecoder(reedsolomon.GenericGF_QR_CODE_FIELD_256)
 	for _, block := range blocks {
-		words, n := make([]int, len(block.GetCodewords())), block.GetNumDataCodewords()
+		words := make([]int, len(block.GetCodewords()))
+		n := block.GetNumDataCodewords()
 		for i, word := range block.GetCodewords() {
 			words[i] = int(word)
 		}
@@ -163,13 +164,21 @@ func (s *segments) flush() {
 	if !ok { // keep the bytes, as a scanner does
 		text = string(s.pending)
 	}
-	s.text, s.pending = append(s.text, text...), s.pending[:0]
+	s.text = append(s.text, text...)
+	s.pending = s.pending[:0]
 }
 
 // decodeDeclared decodes b in the character set with this number in the AIM's ECI register. ok is false if the set is undeclared or
 // unknown, or if b is not in it.
 func decodeDeclared(eci int, b []byte) (text string, ok bool) {
-	const gb2312, gbk, gb18030, utf16LE, utf32BE, utf32LE = 29, 31, 32, 33, 34, 35
+	const (
+		gb2312  = 29
+		gbk     = 31
+		gb18030 = 32
+		utf16LE = 33
+		utf32BE = 34
+		utf32LE = 35
+	)
 	switch eci {
 	case gb2312, gbk, gb18030:
 		return charset.GBK.Decode(b)

@@ -32,15 +32,20 @@ func inspect(data []byte) (file, error) {
 		return file{}, trust.Refuse(trust.TooLarge, "the image has %d bytes, want at most %d", len(data), MaxBytes)
 	}
 	f := file{data: data, price: 2*budget.Pixel + 2*budget.Look} // assumes four 16-bit channels
-	config, most := jpeg.DecodeConfig, MaxPixels
+	config := jpeg.DecodeConfig
+	most := MaxPixels
 	switch Kind(data) {
 	case PNG:
-		config, f.open = png.DecodeConfig, png.Decode
+		config = png.DecodeConfig
+		f.open = png.Decode
 	case WebP:
-		config, f.open = webp.DecodeConfig, webp.Decode
+		config = webp.DecodeConfig
+		f.open = webp.Decode
 	case JPEG:
 		passes := bytes.Count(data, []byte{0xff, 0xda}) // scans over the whole image; cameras and browsers write one to ten
-		f.open, f.price, most = jpeg.Decode, budget.Pixel+budget.Work(passes+2)*budget.Look, MaxPhoto
+		f.open = jpeg.Decode
+		f.price = budget.Pixel + budget.Work(passes+2)*budget.Look
+		most = MaxPhoto
 	default:
 		return file{}, trust.Refuse(trust.Malformed, "the image is not PNG, JPEG or WebP")
 	}
@@ -51,7 +56,8 @@ func inspect(data []byte) (file, error) {
 	if size.Width < 1 || size.Height < 1 || size.Width > most/size.Height {
 		return file{}, trust.Refuse(trust.TooLarge, "the image has %d × %d pixels, want at most %d in total", size.Width, size.Height, most)
 	}
-	f.width, f.height = size.Width, size.Height
+	f.width = size.Width
+	f.height = size.Height
 	return f, nil
 }
 

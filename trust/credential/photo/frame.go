@@ -39,7 +39,8 @@ func (p *plane) frames(corners []corner, pay afford) (all []frame) {
 	for i, legs := range p.legs(corners) {
 		for j, right := range legs {
 			for k, down := range legs {
-				short, long := min(right.modules, down.modules), max(right.modules, down.modules)
+				short := min(right.modules, down.modules)
+				long := max(right.modules, down.modules)
 				if short < 11 || long > min(185, 1.25*short) { // codes have legs of 14 to 170 modules
 					continue
 				}
@@ -59,7 +60,8 @@ func (p *plane) frames(corners []corner, pay afford) (all []frame) {
 // join makes a frame if the legs are roughly square to each other.
 func join(corners [3]corner, right, down leg) (frame, bool) {
 	turn := down.course - right.course
-	skew, stretch := math.Abs(math.Remainder(imag(turn)-math.Pi/2, 2*math.Pi)), math.Abs(real(turn))
+	skew := math.Abs(math.Remainder(imag(turn)-math.Pi/2, 2*math.Pi))
+	stretch := math.Abs(real(turn))
 	if skew >= 0.9 || stretch >= 1 {
 		return frame{}, false
 	}
@@ -85,7 +87,8 @@ func (p *plane) legs(corners []corner) [][]leg {
 				continue
 			}
 			direction := line * complex(1/distance, 0)
-			from, to := p.pitch(a, direction), p.pitch(b, direction)
+			from := p.pitch(a, direction)
+			to := p.pitch(b, direction)
 			if from > 0 && to > 0 {
 				modules := distance / math.Sqrt(from*to)
 				blocked := slices.ContainsFunc(p.corners, func(c corner) bool { return c.blocks(a, b, direction) })
@@ -100,14 +103,16 @@ func (p *plane) legs(corners []corner) [][]leg {
 // blocks reports whether c lies between a and b, and is nearly as clear. On a sheet of codes, those two then belong to different ones.
 // direction leads from a to b, and has length 1.
 func (c corner) blocks(a, b corner, direction point) bool {
-	fromA, fromB := (c.at-a.at)*cmplx.Conj(direction), (c.at-b.at)*cmplx.Conj(direction)
+	fromA := (c.at - a.at) * cmplx.Conj(direction)
+	fromB := (c.at - b.at) * cmplx.Conj(direction)
 	between := real(fromA) > 7*c.module && real(fromB) < -7*c.module && math.Abs(imag(fromA)) < 2*c.module
 	return between && c.hits >= clearHits && 3*c.hits >= 2*max(a.hits, b.hits)
 }
 
 // pitch returns the pixels along a corner's modules in a direction of length 1, or 0 if its rings do not show there.
 func (p *plane) pitch(c corner, direction point) float64 {
-	ahead, behind := p.ringEdges(c, direction), p.ringEdges(c, -direction)
+	ahead := p.ringEdges(c, direction)
+	behind := p.ringEdges(c, -direction)
 	if ahead == 0 || behind == 0 {
 		return 0
 	}
@@ -117,8 +122,10 @@ func (p *plane) pitch(c corner, direction point) float64 {
 // ringEdges returns the sum of the distances from a corner's middle to both edges of its dark ring, or 0. Blur moves the two edges in
 // opposite directions, so it leaves the sum alone.
 func (p *plane) ringEdges(c corner, direction point) (sum float64) {
-	limit, step := float64(p.limit(int(real(c.at)), int(imag(c.at)))), c.module/4
-	edges, before := 0, -1.0
+	limit := float64(p.limit(int(real(c.at)), int(imag(c.at))))
+	step := c.module / 4
+	edges := 0
+	before := -1.0
 	for distance := 0.0; edges < 3; distance += step {
 		if distance > 9*c.module {
 			return 0
@@ -149,11 +156,16 @@ func (f frame) upright(from gray, size int) gray {
 	for i := range along {
 		along[i] = ((float64(i)+0.5)/perModule - margin - 3.5) / float64(size-7)
 	}
-	g, first, right, down := newGray(side, side), f.corners[0].at, f.corners[1].at, f.corners[2].at
+	g := newGray(side, side)
+	first := f.corners[0].at
+	right := f.corners[1].at
+	down := f.corners[2].at
 	for y, v := range along {
 		row := g.row(y)
 		for x, u := range along {
-			a, b, c := 1-u-v, f.weights[0]*u, f.weights[1]*v
+			a := 1 - u - v
+			b := f.weights[0] * u
+			c := f.weights[1] * v
 			scale := 1 / (a + b + c)
 			row[x] = from.interpolate((a*real(first)+b*real(right)+c*real(down))*scale, (a*imag(first)+b*imag(right)+c*imag(down))*scale)
 		}

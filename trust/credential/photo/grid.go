@@ -29,9 +29,12 @@ func newGrid(upright gray, size int) *grid {
 	g := &grid{upright: upright, size: size, side: size + 2*margin}
 	sums := make([][2][perModule]int32, g.side*g.side) // by axis, and by the position within the cell
 	for y := 1; y < upright.height; y++ {
-		row, above, cells := upright.row(y), upright.row(y-1), sums[y/perModule*g.side:]
+		row := upright.row(y)
+		above := upright.row(y - 1)
+		cells := sums[y/perModule*g.side:]
 		for x := uint(1); x < uint(len(row)); x++ {
-			dx, dy := int32(row[x])-int32(row[x-1]), int32(row[x])-int32(above[x])
+			dx := int32(row[x]) - int32(row[x-1])
+			dy := int32(row[x]) - int32(above[x])
 			cell := &cells[x/perModule]
 			cell[0][x%perModule] += dx * dx
 			cell[1][uint(y)%perModule] += dy * dy
@@ -41,7 +44,8 @@ func newGrid(upright gray, size int) *grid {
 		w := wave{cos: make([]float32, len(sums)), sin: make([]float32, len(sums)), energy: 1}
 		for i := range sums {
 			s := &sums[i][axis]
-			w.cos[i], w.sin[i] = float32(s[0]-s[2]), float32(s[1]-s[3])
+			w.cos[i] = float32(s[0] - s[2])
+			w.sin[i] = float32(s[1] - s[3])
 			w.energy += float64(s[0] + s[1] + s[2] + s[3])
 		}
 		g.waves[axis] = w
@@ -53,8 +57,10 @@ func newGrid(upright gray, size int) *grid {
 func (g *grid) follow(radius int) (d drift, tone float64) {
 	smooth := func(table []float32) []float32 { return boxMean(boxMean(table, g.side, radius), g.side, 1) }
 	for axis, w := range g.waves {
-		cos, sin := smooth(w.cos), smooth(w.sin)
-		phases, strengths := make([]float32, len(cos)), make([]float32, len(cos))
+		cos := smooth(w.cos)
+		sin := smooth(w.sin)
+		phases := make([]float32, len(cos))
+		strengths := make([]float32, len(cos))
 		for i := range phases {
 			phases[i] = float32(math.Atan2(float64(sin[i]), float64(cos[i])) / (2 * math.Pi))
 			strengths[i] = float32(math.Sqrt(float64(cos[i]*cos[i] + sin[i]*sin[i])))
@@ -73,8 +79,10 @@ func (g *grid) cell(x, y int) int { return (margin+y)*g.side + margin + x }
 // last, so that glare or a stain cannot mislead the cells behind it.
 func (g *grid) unwrap(phases, strengths []float32) {
 	var queues [16][]int // the strength halves with every second queue
-	strongest, seen := slices.Max(strengths)+1, make([]bool, len(phases))
-	queues[0], seen[g.cell(3, 3)] = []int{g.cell(3, 3)}, true
+	strongest := slices.Max(strengths) + 1
+	seen := make([]bool, len(phases))
+	queues[0] = []int{g.cell(3, 3)}
+	seen[g.cell(3, 3)] = true
 	for level := 0; level < len(queues); {
 		if len(queues[level]) == 0 {
 			level++
@@ -92,7 +100,8 @@ func (g *grid) unwrap(phases, strengths []float32) {
 			phases[next] -= float32(math.Round(float64(phases[next] - phases[at])))
 			weakness := float64(strongest / (strengths[next] + 1e-3))
 			to := min(max(math.Ilogb(weakness*weakness), 0), len(queues)-1)
-			queues[to], level = append(queues[to], next), min(level, to)
+			queues[to] = append(queues[to], next)
+			level = min(level, to)
 		}
 	}
 }
@@ -114,7 +123,8 @@ func (g *grid) sample(d drift) []float32 {
 	within := func(position float64) int { return min(max(int(position), 0), g.side-1) }
 	for row := range g.size + 2 {
 		for column := range g.size + 2 {
-			u, v := float64(column+margin)-0.5, float64(row+margin)-0.5
+			u := float64(column+margin) - 0.5
+			v := float64(row+margin) - 0.5
 			x, y := u, v
 			for range 2 { // the drift that counts is the one where the module really is
 				at := within(y)*g.side + within(x)

@@ -49,7 +49,8 @@ func TestCostlyImages(t *testing.T) {
 
 func TestSeveralCodes(t *testing.T) {
 	type codes = map[image.Point]image.Image
-	shop, second := "https://shop.example/pay", text+"0"
+	shop := "https://shop.example/pay"
+	second := text + "0"
 	inverted := changed(code(t, second, 4), func(p *image.Gray, x, y, _ int) byte { return ^p.GrayAt(x, y).Y })
 	carpet := texture(1000, 1000, 2)
 	draw.Draw(carpet, image.Rect(300, 300, 600, 600), code(t, text, 6), image.Point{}, draw.Src)
@@ -80,7 +81,8 @@ func TestSeveralCodes(t *testing.T) {
 func TestSimulatedPhotos(t *testing.T) {
 	zxing := tier.Need(t, "ZXingReader")
 	widths := []int{smallWidth, smallWidth, smallWidth, smallWidth, smallWidth, largeWidth}
-	path, read := filepath.Join(t.TempDir(), "photo.jpg"), 0
+	path := filepath.Join(t.TempDir(), "photo.jpg")
+	read := 0
 	for i, k := range kinds {
 		var ours, theirs int
 		for n, width := range widths {

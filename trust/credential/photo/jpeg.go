@@ -101,7 +101,8 @@ func (p *jpegDecoder) next() (marker byte, segment []byte, err error) {
 		if size < 2 || size > len(p.data) {
 			break
 		}
-		segment, p.data = p.data[2:size], p.data[size:]
+		segment = p.data[2:size]
+		p.data = p.data[size:]
 		return marker, segment, nil
 	}
 	return 0, nil, damaged("it is truncated")
@@ -109,7 +110,8 @@ func (p *jpegDecoder) next() (marker byte, segment []byte, err error) {
 
 func (p *jpegDecoder) readQuantization(s []byte) error {
 	for len(s) > 0 {
-		wide, id := int(s[0]>>4), int(s[0]&15)
+		wide := int(s[0] >> 4)
+		id := int(s[0] & 15)
 		if wide > 1 || id > 3 || len(s) < 1+64*(1+wide) {
 			return damaged("damaged quantization table")
 		}
@@ -128,7 +130,8 @@ func (p *jpegDecoder) readFrame(s []byte) error {
 	if len(s) < 6 || s[0] != 8 || len(s) != 6+3*int(s[5]) || (s[5] != 1 && s[5] != 3) || p.components != nil {
 		return damaged("unsupported frame format")
 	}
-	p.height, p.width = int(binary.BigEndian.Uint16(s[1:])), int(binary.BigEndian.Uint16(s[3:]))
+	p.height = int(binary.BigEndian.Uint16(s[1:]))
+	p.width = int(binary.BigEndian.Uint16(s[3:]))
 	if p.width < 2 || p.height < 2 || p.width > MaxPhoto/p.height {
 		return damaged("unsupported frame size")
 	}
@@ -140,7 +143,9 @@ func (p *jpegDecoder) readFrame(s []byte) error {
 		p.components = append(p.components, c)
 	}
 	if len(p.components) == 1 {
-		p.components[0].across, p.components[0].down = 1, 1 // a single component is not interleaved
+		// a single component is not interleaved
+		p.components[0].across = 1
+		p.components[0].down = 1
 	}
 	for _, c := range p.components {
 		if c.across > p.components[0].across || c.down > p.components[0].down {
@@ -156,11 +161,13 @@ func (p *jpegDecoder) readScanHeader(s []byte) error {
 	}
 	for i := range p.components {
 		c := &p.components[i]
-		dc, ac := s[2+2*i]>>4, s[2+2*i]&15
+		dc := s[2+2*i] >> 4
+		ac := s[2+2*i] & 15
 		if int(s[1+2*i]) != c.id || dc > 3 || ac > 3 || p.huffman[dc] == nil || p.huffman[4+ac] == nil {
 			return damaged("a scan without its tables")
 		}
-		c.dcTable, c.acTable = p.huffman[dc], p.huffman[4+ac]
+		c.dcTable = p.huffman[dc]
+		c.acTable = p.huffman[4+ac]
 	}
 	return nil
 }
@@ -173,7 +180,9 @@ func (p *jpegDecoder) readScan(b *budget.Budget) (halfSize, error) {
 		return halfSize{}, err
 	}
 	first := &p.components[0]
-	wide, high := (p.width+8*first.across-1)/(8*first.across), (p.height+8*first.down-1)/(8*first.down) // in MCUs
+	// in MCUs
+	wide := (p.width + 8*first.across - 1) / (8 * first.across)
+	high := (p.height + 8*first.down - 1) / (8 * first.down)
 	stride := wide * first.across * 4
 	pixels := make([]byte, stride*high*first.down*4)
 	left := p.restart
@@ -210,12 +219,14 @@ func (p *jpegDecoder) readScan(b *budget.Budget) (halfSize, error) {
 
 // resume continues after the next restart marker.
 func (p *jpegDecoder) resume() {
-	p.bits, p.have = 0, 0
+	p.bits = 0
+	p.have = 0
 	for len(p.data) > 1 && (p.data[0] != 0xff || p.data[1] == 0 || p.data[1] == 0xff) {
 		p.data = p.data[1:] // for good, or a file without markers would be searched again for each interval
 	}
 	if len(p.data) > 1 && p.data[1] >= 0xd0 && p.data[1] <= 0xd7 && p.padded <= maxPadded { // any other marker ends the scan
-		p.data, p.padded = p.data[2:], 0
+		p.data = p.data[2:]
+		p.padded = 0
 	}
 	for i := range p.components {
 		p.components[i].dc = 0
@@ -235,7 +246,8 @@ func (p *jpegDecoder) readBlock(c *component, coefficients *[16]int) {
 	}
 	for k := 1; k < 64; k++ {
 		code := p.code(c.acTable)
-		skip, size := int(code>>4), int(code&15)
+		skip := int(code >> 4)
+		size := int(code & 15)
 		if size == 0 {
 			if skip != 15 {
 				return
@@ -263,9 +275,11 @@ func (p *jpegDecoder) fill() {
 		var next byte
 		switch {
 		case len(p.data) > 0 && p.data[0] != 0xff:
-			next, p.data = p.data[0], p.data[1:]
+			next = p.data[0]
+			p.data = p.data[1:]
 		case len(p.data) > 1 && p.data[1] == 0:
-			next, p.data = 0xff, p.data[2:]
+			next = 0xff
+			p.data = p.data[2:]
 		default:
 			p.padded++
 		}
@@ -308,7 +322,9 @@ type huffmanTable struct {
 
 func (p *jpegDecoder) readHuffman(s []byte) error {
 	for len(s) > 0 {
-		class, id, all := s[0]>>4, s[0]&15, 0
+		class := s[0] >> 4
+		id := s[0] & 15
+		all := 0
 		if len(s) < 17 || class > 1 || id > 3 {
 			return damaged("damaged Huffman table")
 		}
@@ -319,7 +335,8 @@ func (p *jpegDecoder) readHuffman(s []byte) error {
 			return damaged("damaged Huffman table")
 		}
 		c := &huffmanTable{values: s[17 : 17+all]}
-		code, at := 0, 0
+		code := 0
+		at := 0
 		for length := 1; length <= 16; length++ {
 			n := int(s[length])
 			c.offset[length] = at - code
@@ -331,7 +348,8 @@ func (p *jpegDecoder) readHuffman(s []byte) error {
 					c.short[code<<(lookupBits-length)+i] = uint16(length<<8) | uint16(c.values[at+i>>(lookupBits-length)])
 				}
 			}
-			code, at = code+n, at+n
+			code = code + n
+			at = at + n
 			c.maxCode[length] = code - 1
 			if n == 0 {
 				c.maxCode[length] = -1

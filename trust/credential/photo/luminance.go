@@ -32,7 +32,9 @@ func (g gray) invert() {
 func (g gray) halve() gray {
 	half := newGray(g.width/2, g.height/2)
 	for y := range half.height {
-		upper, lower, to := g.row(2*y), g.row(2*y+1), half.row(y)
+		upper := g.row(2 * y)
+		lower := g.row(2*y + 1)
+		to := half.row(y)
 		for x := range to {
 			to[x] = byte((int(upper[2*x]) + int(upper[2*x+1]) + int(lower[2*x]) + int(lower[2*x+1]) + 2) >> 2)
 		}
@@ -46,7 +48,8 @@ func (g *gray) interpolate(x, y float64) byte {
 	if inside := x >= 0 && y >= 0 && x < float64(g.width-1) && y < float64(g.height-1); !inside {
 		return 255
 	}
-	left, top := int(x), int(y)
+	left := int(x)
+	top := int(y)
 	at := top*g.width + left
 	dx, dy := x-float64(left), y-float64(top)
 	upper := float64(g.pixels[at])*(1-dx) + float64(g.pixels[at+1])*dx
@@ -61,16 +64,19 @@ func boxMean(table []float32, width, radius int) []float32 {
 
 // meanOfRows averages along each row, and returns the result transposed.
 func meanOfRows(table []float32, width, radius int) []float32 {
-	means, height := make([]float32, len(table)), len(table)/width
+	means := make([]float32, len(table))
+	height := len(table) / width
 	for y := range height {
 		row := table[y*width:][:width]
 		var sum, count float32
 		for x := -radius; x < width; x++ {
 			if x+radius < width {
-				sum, count = sum+row[x+radius], count+1
+				sum = sum + row[x+radius]
+				count = count + 1
 			}
 			if x-radius > 0 {
-				sum, count = sum-row[x-radius-1], count-1
+				sum = sum - row[x-radius-1]
+				count = count - 1
 			}
 			if x >= 0 {
 				means[x*height+y] = sum / count
@@ -89,7 +95,8 @@ func luminance(img image.Image) gray {
 	case *image.Gray:
 		return gray{pixels: p.Pix, width: p.Stride}.crop(b.Dx(), b.Dy())
 	}
-	g, shade := newGray(b.Dx(), b.Dy()), shader(img)
+	g := newGray(b.Dx(), b.Dy())
+	shade := shader(img)
 	for y := range g.height {
 		row := g.row(y)
 		for x := range row {

@@ -10,7 +10,8 @@ const (
 	minTone  = 0.03 // below it, an upright image shows no grid
 
 	// Radii of smoothing, in modules. The supple grid follows bent paper, and the stiff one bridges blur and damage.
-	supple, stiff = 2, 6
+	supple = 2
+	stiff  = 6
 )
 
 // nearestSize returns the nearest number of modules that a code can have along a side: 21, 25, … 177.

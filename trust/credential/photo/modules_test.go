@@ -29,7 +29,10 @@ func (eci) Bits(coding.Version) int { return 20 }
 func (n eci) Encode(b *coding.Bits, _ coding.Version) { b.Write(7<<16|2<<14|uint(n), 20) }
 
 func TestDeclaredCharacterSets(t *testing.T) {
-	const gb, read = coding.String("name:\xd5\xc5\xfe\x59\xaa\xa1"), "name:张\u9fb4\ue000"
+	const (
+		gb   = coding.String("name:\xd5\xc5\xfe\x59\xaa\xa1")
+		read = "name:张\u9fb4\ue000"
+	)
 	plan, err := coding.NewPlan(2, coding.M, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +57,8 @@ func TestDeclaredCharacterSets(t *testing.T) {
 			t.Fatal(err)
 		}
 		mirrored := func(x, y int) bool { return c.Black(y, x) }
-		got, other := decodeModules(c.Size, c.Black), decodeModules(c.Size, mirrored)
+		got := decodeModules(c.Size, c.Black)
+		other := decodeModules(c.Size, mirrored)
 		if got != row.want || other != row.want {
 			t.Errorf("%s: decodeModules = %+q, mirrored %+q, want %+q", name, got, other, row.want)
 		}

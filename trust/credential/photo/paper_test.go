@@ -42,7 +42,8 @@ func newPaper(code *qr.Code, blur float64) *paper {
 // shade returns the brightness, from 0 to 255, at a point in widths of the code from its middle.
 func (p *paper) shade(u, v float64) float64 {
 	side := float64(len(p.ink))
-	x, y := u*float64(p.size)+side/2, v*float64(p.size)+side/2
+	x := u*float64(p.size) + side/2
+	y := v*float64(p.size) + side/2
 	switch edge := min(x, y, side-x, side-y); {
 	case edge < 0:
 		return desk

@@ -58,7 +58,8 @@ func turned(p image.Image, degrees float64) *image.Gray {
 	for y := range side {
 		for x := range side {
 			dx, dy := float64(x-side/2), float64(y-side/2)
-			sx, sy := int(cos*dx+sin*dy)+b.Dx()/2, int(cos*dy-sin*dx)+b.Dy()/2
+			sx := int(cos*dx+sin*dy) + b.Dx()/2
+			sy := int(cos*dy-sin*dx) + b.Dy()/2
 			shade := 230
 			if (image.Point{sx, sy}).In(b) {
 				r, _, _, _ := p.At(sx, sy).RGBA()
@@ -125,7 +126,8 @@ func TestRead(t *testing.T) {
 
 // changed returns an image whose pixels are computed from p.
 func changed(p image.Image, pixel func(p *image.Gray, x, y, side int) byte) *image.Gray {
-	from, to := image.NewGray(p.Bounds()), image.NewGray(p.Bounds())
+	from := image.NewGray(p.Bounds())
+	to := image.NewGray(p.Bounds())
 	draw.Draw(from, p.Bounds(), p, image.Point{}, draw.Src)
 	for i := range to.Pix {
 		to.Pix[i] = pixel(from, i%to.Stride, i/to.Stride, to.Stride)
@@ -197,10 +199,15 @@ func scanned(p image.Image, degrees float64) *image.Gray {
 		page.Pix[i] = 250
 	}
 	sin, cos := math.Sincos(degrees * math.Pi / 180)
-	const scale, left, top = 8 / 4.4, 1900, 200
+	const (
+		scale = 8 / 4.4
+		left  = 1900
+		top   = 200
+	)
 	for y := range 600 {
 		for x := range 560 {
-			dx, dy := float64(x-50)*scale, float64(y-50)*scale
+			dx := float64(x-50) * scale
+			dy := float64(y-50) * scale
 			sum := 0
 			for _, off := range []float64{-0.7, 0.7} {
 				sum += int(code.interpolate(cos*dx+sin*dy+off, cos*dy-sin*dx+off)) + int(code.interpolate(cos*dx+sin*dy+off, cos*dy-sin*dx-off))

@@ -141,7 +141,8 @@ func (s *search) add(text string, f frame) {
 	switch {
 	case slices.Contains(s.texts, text) || slices.Contains(s.others, text):
 	case s.wanted == nil || s.wanted(text):
-		s.texts, s.spare = append(s.texts, text), maxSpare
+		s.texts = append(s.texts, text)
+		s.spare = maxSpare
 	default:
 		s.others = append(s.others, text)
 	}

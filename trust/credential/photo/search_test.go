@@ -53,7 +53,8 @@ func TestFineCodeInLargeJPEG(t *testing.T) {
 // warped returns a square image of p. from maps its points to those of p; both run from -1 to 1. blur is a radius in pixels.
 func warped(p image.Image, blur int, from func(x, y float64) (u, v float64)) image.Image {
 	source := luminance(p)
-	side, half := source.width*3/2, float64(source.width)/2
+	side := source.width * 3 / 2
+	half := float64(source.width) / 2
 	shades := make([]float32, side*side)
 	for i := range shades {
 		u, v := from(float64(i%side)/half-1.5, float64(i/side)/half-1.5)

@@ -12,7 +12,10 @@ import (
 )
 
 // The widths of photos of 2 and of 12 megapixels.
-const smallWidth, largeWidth = 1600, 4000
+const (
+	smallWidth = 1600
+	largeWidth = 4000
+)
 
 // simulate returns a JPEG of a code in a hand-held photo, and the code's text. The text is as long as a credential's: 69 modules a side.
 // The photo has perspective, bent paper, blur, uneven light and noise. It has no clutter, glare or damage, so real photos are harder.

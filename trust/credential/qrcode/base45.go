@@ -24,7 +24,9 @@ func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 	}
 	i := 0
 	for ; i+3 <= len(s); i += 3 {
-		a, b, c := base45Values[s[i]], base45Values[s[i+1]], base45Values[s[i+2]]
+		a := base45Values[s[i]]
+		b := base45Values[s[i+1]]
+		c := base45Values[s[i+2]]
 		if a == notBase45 || b == notBase45 || c == notBase45 {
 			return dst, badBase45Character(s, i)
 		}
@@ -35,7 +37,8 @@ func appendBase45Decoded(dst []byte, s string) ([]byte, error) {
 		dst = append(dst, byte(value>>8), byte(value))
 	}
 	if i < len(s) {
-		a, b := base45Values[s[i]], base45Values[s[i+1]]
+		a := base45Values[s[i]]
+		b := base45Values[s[i+1]]
 		if a == notBase45 || b == notBase45 {
 			return dst, badBase45Character(s, i)
 		}

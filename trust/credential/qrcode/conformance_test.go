@@ -122,7 +122,8 @@ func readSign1(cose []byte) (protected, payload, signature []byte, fault string)
 			r.bytes(0, MaxInflated, "a value")
 		}
 	}
-	payload, signature = r.bytes(1, MaxInflated, "the payload"), r.bytes(1, MaxInflated, "the signature")
+	payload = r.bytes(1, MaxInflated, "the payload")
+	signature = r.bytes(1, MaxInflated, "the signature")
 	r.end("the COSE_Sign1")
 	return protected, payload, signature, r.fault
 }
@@ -134,7 +135,8 @@ func (c *layersCase) verifies(message, signature []byte) bool {
 	if err != nil {
 		return false
 	}
-	sum, half := sha256.Sum256(message), len(signature)/2
+	sum := sha256.Sum256(message)
+	half := len(signature) / 2
 	switch key := certificate.PublicKey.(type) {
 	case *ecdsa.PublicKey:
 		return ecdsa.Verify(key, sum[:], new(big.Int).SetBytes(signature[:half]), new(big.Int).SetBytes(signature[half:]))

@@ -100,7 +100,8 @@ func appendDeflated(dst, data []byte) []byte {
 // readCopyClaims reads the payload {4: exp, 6: iat, -70002: copyClaims}, and returns a description of the error, or "".
 func readCopyClaims(c *credential.Credential, payload []byte) string {
 	r := reader{data: payload, text: string(payload), at: len(copyStart)}
-	c.Printout, c.CopyUntil = true, trust.Time(r.positive(maxTime, "exp"))
+	c.Printout = true
+	c.CopyUntil = trust.Time(r.positive(maxTime, "exp"))
 	r.exactly(majorUint, claimIssued, "the second claim key")
 	c.Issued = trust.Time(r.positive(maxTime, "iat"))
 	r.exactly(majorNint, nint(claimCopy), "the last claim key's negative number")
@@ -108,7 +109,8 @@ func readCopyClaims(c *credential.Credential, payload []byte) string {
 	c.Type = r.string(0, MaxType, "the credential type")
 	c.Authority = r.string(0, MaxAuthority, "the authority")
 	c.Identifier = r.string(1, maxIdentifier, "the identifier")
-	c.NotBefore, c.Expires = readOptionalTime(&r, "the licence's start"), readOptionalTime(&r, "the licence's expiry")
+	c.NotBefore = readOptionalTime(&r, "the licence's start")
+	c.Expires = readOptionalTime(&r, "the licence's expiry")
 	c.CopyCauses = []string{r.string(1, maxCause, "the cause")}
 	c.Face = readFace(&r)
 	c.Seals = readSeal(&r, c.Issued)
@@ -130,7 +132,8 @@ func readCopyClaims(c *credential.Credential, payload []byte) string {
 	if m.Contradicts() { // the revocations of the identifier's own authority would miss it
 		return "the type or the authority contradicts the identifier"
 	}
-	c.Type, c.Authority = m.TypeCode, m.AuthorityCode
+	c.Type = m.TypeCode
+	c.Authority = m.AuthorityCode
 	return copyFault(c)
 }
 

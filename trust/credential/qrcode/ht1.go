@@ -145,11 +145,13 @@ func readClaims(c *credential.Credential, payload []byte) string {
 	key := r.head(majorUint, "a claim key")
 	if left > 0 && key == claimExpires {
 		claims.Expires = trust.Time(r.positive(maxTime, "exp"))
-		key, left = r.head(majorUint, "a claim key"), left-1
+		key = r.head(majorUint, "a claim key")
+		left = left - 1
 	}
 	if left > 0 && key == claimNotBefore {
 		claims.NotBefore = trust.Time(r.positive(maxTime, "nbf"))
-		key, left = r.head(majorUint, "a claim key"), left-1
+		key = r.head(majorUint, "a claim key")
+		left = left - 1
 	}
 	if r.fault == "" && (left != 0 || key != claimIssued) {
 		r.fail("claim key %d is unknown, repeated or out of order", key)
@@ -179,9 +181,15 @@ func readClaims(c *credential.Credential, payload []byte) string {
 		return fault
 	}
 
-	c.Presentation, c.Province, c.Anchor = claims.Presentation, claims.Province, claims.Anchor
-	c.Type, c.Authority, c.Handle = claims.Type, claims.Authority, handle
-	c.Issued, c.NotBefore, c.Expires = claims.Issued, claims.NotBefore, claims.Expires
+	c.Presentation = claims.Presentation
+	c.Province = claims.Province
+	c.Anchor = claims.Anchor
+	c.Type = claims.Type
+	c.Authority = claims.Authority
+	c.Handle = handle
+	c.Issued = claims.Issued
+	c.NotBefore = claims.NotBefore
+	c.Expires = claims.Expires
 	c.Face = claims.Face
 	var one bool
 	if c.Identifier, one = credential.ValueIn(c.Face, fields.Identifier); !one {

@@ -322,23 +322,29 @@ func TestEncodeRejected(t *testing.T) {
 		spoil func(c *Claims)
 		chain [][]byte
 	}{
-		"no province":           {spoil: func(c *Claims) { c.Province = "" }},
-		"county":                {spoil: func(c *Claims) { c.Province = "310101" }},
-		"no anchor":             {spoil: func(c *Claims) { c.Anchor = "" }},
-		"no type":               {spoil: func(c *Claims) { c.Type = "" }},
-		"no authority":          {spoil: func(c *Claims) { c.Authority = "" }},
-		"no handle":             {spoil: func(c *Claims) { c.Handle = [HandleSize]byte{} }},
-		"no iat":                {spoil: func(c *Claims) { c.Issued = 0 }},
-		"negative nbf":          {spoil: func(c *Claims) { c.NotBefore = -1 }},
-		"exp before iat":        {spoil: func(c *Claims) { c.Expires = c.Issued - 1 }},
-		"too many face claims":  {spoil: func(c *Claims) { c.Face = make([]credential.Claim, MaxFace+1) }},
-		"face not UTF-8":        {spoil: func(c *Claims) { c.Face[0].Value = "\xFF" }},
-		"presentation for ever": {spoil: func(c *Claims) { c.Presentation, c.Expires = true, 0 }},
-		"presentation too long": {spoil: func(c *Claims) { c.Presentation, c.Expires = true, c.Issued.Add(25*time.Hour) }},
-		"four certificates":     {chain: [][]byte{{1}, {2}, {3}, {4}}},
-		"empty certificate":     {chain: [][]byte{{}}},
-		"large certificate":     {chain: [][]byte{make([]byte, MaxCertificate+1)}},
-		"too much for a code":   {chain: [][]byte{certificate, certificate}},
+		"no province":          {spoil: func(c *Claims) { c.Province = "" }},
+		"county":               {spoil: func(c *Claims) { c.Province = "310101" }},
+		"no anchor":            {spoil: func(c *Claims) { c.Anchor = "" }},
+		"no type":              {spoil: func(c *Claims) { c.Type = "" }},
+		"no authority":         {spoil: func(c *Claims) { c.Authority = "" }},
+		"no handle":            {spoil: func(c *Claims) { c.Handle = [HandleSize]byte{} }},
+		"no iat":               {spoil: func(c *Claims) { c.Issued = 0 }},
+		"negative nbf":         {spoil: func(c *Claims) { c.NotBefore = -1 }},
+		"exp before iat":       {spoil: func(c *Claims) { c.Expires = c.Issued - 1 }},
+		"too many face claims": {spoil: func(c *Claims) { c.Face = make([]credential.Claim, MaxFace+1) }},
+		"face not UTF-8":       {spoil: func(c *Claims) { c.Face[0].Value = "\xFF" }},
+		"presentation for ever": {spoil: func(c *Claims) {
+			c.Presentation = true
+			c.Expires = 0
+		}},
+		"presentation too long": {spoil: func(c *Claims) {
+			c.Presentation = true
+			c.Expires = c.Issued.Add(25 * time.Hour)
+		}},
+		"four certificates":   {chain: [][]byte{{1}, {2}, {3}, {4}}},
+		"empty certificate":   {chain: [][]byte{{}}},
+		"large certificate":   {chain: [][]byte{make([]byte, MaxCertificate+1)}},
+		"too much for a code": {chain: [][]byte{certificate, certificate}},
 	} {
 		c := licence()
 		if test.spoil != nil {

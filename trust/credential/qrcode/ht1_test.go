@@ -62,7 +62,9 @@ func TestHT1RoundTrip(t *testing.T) {
 	key := newKey(t)
 	id := key.Public().ID()
 	forever := licence()
-	forever.Expires, forever.NotBefore, forever.Face = 0, 0, nil
+	forever.Expires = 0
+	forever.NotBefore = 0
+	forever.Face = nil
 	full := licence()
 	full.Face = nil
 	for i := range MaxFace {

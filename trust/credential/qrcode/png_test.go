@@ -8,7 +8,10 @@ import (
 )
 
 func TestPNG(t *testing.T) {
-	const scale, quiet = 8, 4
+	const (
+		scale = 8
+		quiet = 4
+	)
 	for _, test := range []struct {
 		name    string
 		text    string

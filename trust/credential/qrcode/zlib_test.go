@@ -121,7 +121,8 @@ func deflated(t testing.TB, data []byte) []byte {
 
 func TestInflateRejected(t *testing.T) {
 	data := []byte(strings.Repeat("a credential, a credential, ", 20))
-	stored, small := appendStored(nil, data), deflated(t, data)
+	stored := appendStored(nil, data)
+	small := deflated(t, data)
 	change := func(packed []byte, at int, to byte) []byte {
 		packed = bytes.Clone(packed)
 		packed[at] = to

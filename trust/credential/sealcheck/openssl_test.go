@@ -45,7 +45,8 @@ func (w workshop) run(args string) []byte {
 	w.Helper()
 	var messages bytes.Buffer
 	c := exec.CommandContext(w.Context(), "openssl", strings.Fields(args)...)
-	c.Dir, c.Stderr = w.dir, &messages
+	c.Dir = w.dir
+	c.Stderr = &messages
 	out, err := c.Output()
 	if err != nil {
 		w.Fatalf("openssl %s: %v: %s", args, err, &messages)
@@ -124,7 +125,8 @@ func TestOpenSSLSigns(t *testing.T) {
 }
 
 func TestTimeStampAttribute(t *testing.T) {
-	w, a := newWorkshop(t), ofdtest.NewAuthority(t, "")
+	w := newWorkshop(t)
+	a := ofdtest.NewAuthority(t, "")
 	w.write("tsa.cnf", []byte(stamperConfig))
 	w.run("req -x509 -newkey rsa:2048 -nodes -subj /CN=tsa -keyout tsa.key -out tsa.pem -addext extendedKeyUsage=critical,timeStamping")
 	stamper, err := certs.Parse(w.run("x509 -in tsa.pem -outform DER"))

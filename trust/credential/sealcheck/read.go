@@ -107,12 +107,14 @@ func (v *Value) certificate(der []byte, cached func([]byte) *Certificate) (*Cert
 // Over is the second half of Read. It performs steps a and e. The findings mean nothing if the budget is exhausted afterwards.
 func (v *Value) Over(content *eseal.Content, stated trust.Time) Signature {
 	s := Signature{Form: "bare", Parsed: v, signed: v.Signed(content)}
-	s.Message, s.Value = s.signed.Message, s.signed.Signature()
+	s.Message = s.signed.Message
+	s.Value = s.signed.Signature()
 	for _, d := range v.Defects() {
 		s.Defect(string(d))
 	}
 	if stated != 0 {
-		s.SigningTime, s.TimeSource = stated, "document"
+		s.SigningTime = stated
+		s.TimeSource = "document"
 	}
 	s.Pass(StepStructure)
 	switch {
@@ -137,7 +139,8 @@ func (v *Value) Over(content *eseal.Content, stated trust.Time) Signature {
 }
 
 func (s *Signature) readSeal(g *eseal.Signature) {
-	s.Form, s.Seal = fmt.Sprintf("v%d", g.Version), g.Seal
+	s.Form = fmt.Sprintf("v%d", g.Version)
+	s.Seal = g.Seal
 	s.setTime(g.Time)
 	for _, d := range slices.Concat(s.Seal.Defects, s.Seal.MakerDefects()) {
 		s.Defect("seal: " + string(d))
@@ -164,7 +167,8 @@ func (s *Signature) setTime(own trust.Time) {
 		return
 	}
 	stated := s.SigningTime
-	s.SigningTime, s.TimeSource = own, "signature"
+	s.SigningTime = own
+	s.TimeSource = "signature"
 	if stated == 0 {
 		return
 	}

@@ -122,7 +122,8 @@ func (s *Signature) Outcome() Outcome {
 func (s *Signature) Step(step Step) (worst Outcome, checked bool) {
 	for i := range s.Checks {
 		if s.Checks[i].Step == step {
-			worst, checked = max(worst, s.Checks[i].Outcome), true
+			worst = max(worst, s.Checks[i].Outcome)
+			checked = true
 		}
 	}
 	return worst, checked

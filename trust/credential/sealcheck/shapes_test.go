@@ -68,7 +68,8 @@ func shapes(t testing.TB) map[string][]byte {
 		"SM3 named as the signature":   {Form: ofdtest.Message, Digest: []int{1, 2, 156, 10197, 1, 501}, Attributes: true},
 		"message with both":            {Form: ofdtest.Message, AttachedDigest: true, Attributes: true},
 	} {
-		v.Signer, v.Seal = a.Signer, seal
+		v.Signer = a.Signer
+		v.Seal = seal
 		all[name] = v.Make(t, document)
 	}
 	return all
@@ -86,7 +87,8 @@ func TestShapes(t *testing.T) {
 // The plain digest costs one pass over the content, and the digest with Z a second one.
 func TestContentIsHashedOnce(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	large, z := make([]byte, 1<<20), a.Signer.Certificate.SM2Key().Z()
+	large := make([]byte, 1<<20)
+	z := a.Signer.Certificate.SM2Key().Z()
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker}.Make(t)
 	for withZ, sum := range map[bool]trust.Digest{false: sm3.Sum(large), true: sm3.Sum(z[:], large)} {
 		value := ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: seal, DataHash: sum[:]}.Make(t, nil)

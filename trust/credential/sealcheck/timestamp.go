@@ -28,7 +28,9 @@ func (s *Signature) checkStamp(t *Trust) {
 		s.Defect("the claimed signing time is after the time stamp")
 	}
 	s.Record(StepTimeStamp, Passed, code, detail)
-	s.Stamped, s.SigningTime, s.TimeSource = at, at, "time-stamp"
+	s.Stamped = at
+	s.SigningTime = at
+	s.TimeSource = "time-stamp"
 }
 
 // stamp verifies the time stamp over the encoded signature value (GB/T 38540; RFC 3161, appendix A). It returns CodeStamped, CodeStampNotCounted or

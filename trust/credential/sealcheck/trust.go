@@ -59,7 +59,8 @@ var keyChecks = [...]Check{
 
 // checkKey records the standing of a signer's or a maker's key.
 func (t *Trust) checkKey(s *Signature, step Step, use credential.KeyUse) {
-	status, detail := credential.Undecided, "no trust list is given"
+	status := credential.Undecided
+	detail := "no trust list is given"
 	use.Stamped = s.Stamped
 	if t.KeyStatus != nil {
 		status, detail = t.KeyStatus(use)

@@ -51,9 +51,16 @@ func (s *Signature) Credential(format string) *credential.Credential {
 //
 // The time of issue never moves back, or a key could sign after its withdrawal by stating a time before the document existed.
 func (s *Signature) AsIssuers(c *credential.Credential, defectCode string) *credential.Credential {
-	next, own := *c, s.Credential(c.Format)
-	next.Algorithm, next.Chain, next.Signer, next.KID = own.Algorithm, own.Chain, own.Signer, own.KID
-	next.Message, next.Signature, next.Unchecked, next.Issued = own.Message, own.Signature, own.Unchecked, max(c.Issued, own.Issued)
+	next := *c
+	own := s.Credential(c.Format)
+	next.Algorithm = own.Algorithm
+	next.Chain = own.Chain
+	next.Signer = own.Signer
+	next.KID = own.KID
+	next.Message = own.Message
+	next.Signature = own.Signature
+	next.Unchecked = own.Unchecked
+	next.Issued = max(c.Issued, own.Issued)
 	for _, detail := range s.Defects {
 		if d := (credential.Defect{Code: defectCode, Detail: detail}); !slices.Contains(next.Defects, d) {
 			next.Defects = append(slices.Clip(next.Defects), d)

@@ -14,7 +14,9 @@ import (
 // concurrent use.
 func (s *Signature) Verify(t Trust, proved bool) *Signature {
 	own := *s
-	own.Checks, own.Defects = slices.Clip(s.Checks), slices.Clip(s.Defects) // so that appending copies them
+	// so that appending copies them
+	own.Checks = slices.Clip(s.Checks)
+	own.Defects = slices.Clip(s.Defects)
 	if s.Parsed != nil && s.Parsed.budget.Err() == nil {
 		t.budget = s.Parsed.budget
 		own.verify(&t, proved)
@@ -107,9 +109,11 @@ func (s *Signature) checkSeal(t *Trust) {
 	case at == 0:
 		s.Record(StepSealTime, Unknown, CodeTimeAbsent, "neither the signature nor the document states a time")
 	case at < s.Seal.From || at > s.Seal.Until:
-		outcome, code := Failed, CodeSealNotInForce
+		outcome := Failed
+		code := CodeSealNotInForce
 		if credential.WithinZoneError(at, s.Seal.From, s.Seal.Until) {
-			outcome, code = Unknown, CodeZoneUnclear
+			outcome = Unknown
+			code = CodeZoneUnclear
 		}
 		s.Record(StepSealTime, outcome, code, fmt.Sprintf("the seal is valid from %s to %s, signed %s", s.Seal.From, s.Seal.Until, at))
 	case t.Now > s.Seal.Until:

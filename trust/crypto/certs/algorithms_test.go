@@ -37,7 +37,8 @@ func newStandard(t *testing.T, name string, key crypto.Signer, issuer *standard,
 	if change != nil {
 		change(template)
 	}
-	parent, signer := template, key
+	parent := template
+	signer := key
 	if issuer != nil {
 		var err error
 		if parent, err = x509.ParseCertificate(issuer.Raw); err != nil {

@@ -15,7 +15,8 @@ func numbered(n int) (digest [32]byte) {
 
 // The cache stores successes but not failures, separately for each key and digest.
 func TestSignatureCache(t *testing.T) {
-	maker, other := newRoot(t, caTemplate("Maker", -1)).Certificate, newRoot(t, caTemplate("Maker", -1)).Certificate
+	maker := newRoot(t, caTemplate("Maker", -1)).Certificate
+	other := newRoot(t, caTemplate("Maker", -1)).Certificate
 	var k certs.SignatureCache
 	asked := 0
 	answer := func(yes bool) func() bool {
@@ -49,10 +50,14 @@ func TestSignatureCache(t *testing.T) {
 
 // A full cache evicts only its oldest entries.
 func TestSignatureCacheIsBounded(t *testing.T) {
-	const limit, more = 2048, 5000
+	const (
+		limit = 2048
+		more  = 5000
+	)
 	maker := newRoot(t, caTemplate("Maker", -1)).Certificate
 	var k certs.SignatureCache
-	yes, no := func() bool { return true }, func() bool { return false }
+	yes := func() bool { return true }
+	no := func() bool { return false }
 	for n := range more {
 		k.Seal(numbered(n), maker, yes)
 		k.Seal(numbered(n), maker, yes)
@@ -66,7 +71,8 @@ func TestSignatureCacheIsBounded(t *testing.T) {
 
 // The cache does not change which paths exist. A signature cached for one CA does not apply to another CA with the same name.
 func TestPathWithCache(t *testing.T) {
-	root, other := newRoot(t, caTemplate("Root", -1)), newRoot(t, caTemplate("Root", -1))
+	root := newRoot(t, caTemplate("Root", -1))
+	other := newRoot(t, caTemplate("Root", -1))
 	sub := root.issue(t, caTemplate("Sub", -1))
 	leaf := sub.issue(t, leafTemplate("Leaf"))
 	var k certs.SignatureCache

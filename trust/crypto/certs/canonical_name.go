@@ -73,7 +73,8 @@ func canonicalRDN(set cryptobyte.String, read stringDecoder) (raw []byte, ok boo
 			return nil, false
 		}
 		if utf, ok := read(tag, value); ok {
-			tag, value = asn1.UTF8String, utf
+			tag = asn1.UTF8String
+			value = utf
 		}
 		var b cryptobyte.Builder
 		b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
@@ -148,7 +149,8 @@ func fold(text []byte) []byte {
 			continue
 		}
 		if blank {
-			folded, blank = append(folded, ' '), false
+			folded = append(folded, ' ')
+			blank = false
 		}
 		if 'A' <= c && c <= 'Z' {
 			c += 'a' - 'A'

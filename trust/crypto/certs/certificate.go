@@ -148,5 +148,6 @@ func (c *Certificate) InForce(t trust.Time) bool { return c.NotBefore <= t && t 
 func (c *Certificate) computeDigests() {
 	c.digest = sm3.Sum(c.Raw)
 	c.keyID = trust.KeyID(sm3.Sum(c.RawSPKI))
-	c.issuer, c.subject = NameOf(c.RawIssuer), NameOf(c.RawSubject)
+	c.issuer = NameOf(c.RawIssuer)
+	c.subject = NameOf(c.RawSubject)
 }

@@ -116,7 +116,8 @@ func parseOID(text string) (id stdasn1.ObjectIdentifier) {
 	arc := 0
 	for _, c := range text + "." {
 		if c == '.' {
-			id, arc = append(id, arc), 0
+			id = append(id, arc)
+			arc = 0
 			continue
 		}
 		arc = arc*10 + int(c-'0')

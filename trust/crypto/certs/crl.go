@@ -93,13 +93,15 @@ func checkLength(der []byte) error {
 	if len(der) < 2 || der[0] != 0x30 {
 		return errors.New("no SEQUENCE at the start")
 	}
-	header, length := 2, int(der[1])
+	header := 2
+	length := int(der[1])
 	if length >= 0x80 {
 		octets := length - 0x80
 		if octets == 0 || octets > 4 || len(der) < 2+octets {
 			return errors.New("no SEQUENCE of known length at the start")
 		}
-		header, length = 2+octets, 0
+		header = 2 + octets
+		length = 0
 		for _, b := range der[2:header] {
 			length = length<<8 | int(b)
 		}

@@ -85,7 +85,8 @@ func compareCRL(t *testing.T, name string, data []byte, cas []*certs.Certificate
 		if err != nil || string(ca.RawSubject) != string(crl.RawIssuer) {
 			continue
 		}
-		ours, theirs := crl.CheckSignatureFrom(ca), other.CheckSignatureFrom(issuer)
+		ours := crl.CheckSignatureFrom(ca)
+		theirs := other.CheckSignatureFrom(issuer)
 		if (ours == nil) != (theirs == nil) {
 			t.Errorf("%s under %s: CheckSignatureFrom = %v, the library says %v", name, ca.SubjectText, ours, theirs)
 		}

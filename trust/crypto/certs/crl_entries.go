@@ -69,7 +69,8 @@ func (c *CRL) Entries() iter.Seq[RevokedEntry] {
 				if given[string(e.SerialDER)] {
 					continue
 				}
-				given[string(e.SerialDER)], e = true, *merged
+				given[string(e.SerialDER)] = true
+				e = *merged
 			}
 			if !yield(e) {
 				return
@@ -244,7 +245,8 @@ func readEntry(rest *cryptobyte.String) (e RevokedEntry, defects entryDefects, e
 	err = eachExtension(list, maxEntryExtensions, e.readExtension)
 	switch _, known := reasonNames[e.Reason]; {
 	case !known:
-		e.Reason, defects = Unspecified, defects|unknownReason
+		e.Reason = Unspecified
+		defects = defects | unknownReason
 	case e.Reason == RemoveFromCRL:
 		defects |= removeInComplete
 	}

@@ -75,7 +75,8 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 		}
 		c.AuthorityKeyID = bytes.Clone(keyID)
 	case oidFreshestCRL:
-		c.NamesDelta, c.DeltaAddresses = true, readPoints(value, c.RawIssuer).uris
+		c.NamesDelta = true
+		c.DeltaAddresses = readPoints(value, c.RawIssuer).uris
 	case oidIssuerAltName:
 	default:
 		if critical {
@@ -107,7 +108,8 @@ func (c *CRL) readPart(value cryptobyte.String) error {
 		case present && tag == 0:
 			var names pointNames
 			names.read(content, c.RawIssuer)
-			c.Scope.Named, c.Scope.Points = true, names.points()
+			c.Scope.Named = true
+			c.Scope.Points = names.points()
 		case set && tag == 1:
 			c.Scope.OnlyUsers = true
 		case set && tag == 2:

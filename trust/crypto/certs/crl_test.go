@@ -142,7 +142,10 @@ func TestParseCRL(t *testing.T) {
 			{SerialDER: []byte{2, 1, 6}, Revoked: date("2026-05-01")},
 		}, "7", []string{"1 serial numbers appear twice"}},
 		{"no number, no key identifier", func(c *craftedCRL) { c.extensions = nil }, nil, "", []string{"no CRL number", "no authority key identifier"}},
-		{"version 1", func(c *craftedCRL) { c.version, c.extensions = nil, nil }, nil, "", []string{"version 1", "no CRL number", "no authority key identifier"}},
+		{"version 1", func(c *craftedCRL) {
+			c.version = nil
+			c.extensions = nil
+		}, nil, "", []string{"version 1", "no CRL number", "no authority key identifier"}},
 		{"freshest CRL, and one that nobody knows", func(c *craftedCRL) {
 			c.extensions = append(c.extensions, ext(46, false, sequence()), ext(99, false, nil))
 		}, nil, "7", nil},
@@ -324,9 +327,11 @@ func TestCRLBytes(t *testing.T) {
 }
 
 func TestCRLSigner(t *testing.T) {
-	ca, other := testCA(t), testCA(t)
+	ca := testCA(t)
+	other := testCA(t)
 	plain := craftedFrom(ca, ca.key)
-	plain.subject, plain.extensions = ca.RawSubject, []extension{basicConstraintsCA, keyUsage(certs.KeyCertSign)}
+	plain.subject = ca.RawSubject
+	plain.extensions = []extension{basicConstraintsCA, keyUsage(certs.KeyCertSign)}
 	noCRLSign := parse(t, plain.sign(t, ca.key))
 	plain.extensions = []extension{keyUsage(certs.CRLSign)}
 	listsOnly := parse(t, plain.sign(t, ca.key))

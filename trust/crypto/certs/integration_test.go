@@ -77,7 +77,9 @@ func TestOpenSSLAcceptsTheChain(t *testing.T) {
 			"-attime", strconv.FormatInt(int64(begin.Add(day)), 10), "-CAfile", issuer, subject).CombinedOutput()
 		return strings.TrimSpace(string(out)), err
 	}
-	rootFile, subFile, leafFile := write("root", root), write("sub", sub), write("leaf", leaf)
+	rootFile := write("root", root)
+	subFile := write("sub", sub)
+	leafFile := write("leaf", leaf)
 	for _, link := range [][2]string{{rootFile, subFile}, {subFile, leafFile}, {rootFile, rootFile}} {
 		if out, err := verify(link[0], link[1]); err != nil {
 			t.Errorf("openssl verify of %s under %s: %v: %s", link[1], link[0], err, out)

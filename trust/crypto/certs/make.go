@@ -131,10 +131,12 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 		KeyUsage:              smx509.KeyUsageDigitalSignature | smx509.KeyUsageContentCommitment,
 	}
 	if t.CA { // In an end entity, basicConstraints would be an empty sequence, which GmSSL refuses. RFC 5280 lets it be absent.
-		c.BasicConstraintsValid, c.IsCA = true, true
+		c.BasicConstraintsValid = true
+		c.IsCA = true
 		c.KeyUsage = smx509.KeyUsageCertSign | smx509.KeyUsageCRLSign
 		if t.PathLen >= 0 {
-			c.MaxPathLen, c.MaxPathLenZero = t.PathLen, t.PathLen == 0
+			c.MaxPathLen = t.PathLen
+			c.MaxPathLenZero = t.PathLen == 0
 		}
 	}
 	if t.KeyUsage != 0 {

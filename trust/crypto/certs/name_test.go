@@ -11,7 +11,8 @@ func TestSameName(t *testing.T) {
 	part := func(last int, kind byte, text string) []byte {
 		return element(0x31, sequence(oid(2, 5, 4, last), element(kind, []byte(text))))
 	}
-	country, unit := part(6, 19, "CN"), part(10, 12, "认证中心")
+	country := part(6, 19, "CN")
+	unit := part(10, 12, "认证中心")
 	name := sequence(country, unit)
 	for _, c := range []struct {
 		what  string

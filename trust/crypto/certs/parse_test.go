@@ -49,8 +49,11 @@ func TestParseRejects(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	key := newKey(t)
 	for name, change := range map[string]func(*crafted){
-		"v4":                                 func(c *crafted) { c.version = 3 },
-		"extensions in v1":                   func(c *crafted) { c.version, c.extensions = -1, []extension{basicConstraintsCA} },
+		"v4": func(c *crafted) { c.version = 3 },
+		"extensions in v1": func(c *crafted) {
+			c.version = -1
+			c.extensions = []extension{basicConstraintsCA}
+		},
 		"empty serial":                       func(c *crafted) { c.serial = nil },
 		"serial of 65 bytes":                 func(c *crafted) { c.serial = bytes.Repeat([]byte{1}, 65) },
 		"other algorithm outside":            func(c *crafted) { c.outer = sequence(oid(1, 2, 840, 10045, 4, 3, 2)) },
@@ -280,7 +283,9 @@ func TestCheckSignatureFromRequiresCA(t *testing.T) {
 func TestEmptyNamesDoNotChain(t *testing.T) {
 	key := newKey(t)
 	made := craftedFrom(newRoot(t, caTemplate("Root", -1)), key)
-	made.issuer, made.subject, made.extensions = sequence(), sequence(), []extension{basicConstraintsCA}
+	made.issuer = sequence()
+	made.subject = sequence()
+	made.extensions = []extension{basicConstraintsCA}
 	c := parse(t, made.sign(t, key))
 	if err := c.CheckSignatureFrom(c); !errors.Is(err, certs.ErrIssuerName) {
 		t.Errorf("CheckSignatureFrom without names = %v, want ErrIssuerName", err)
@@ -306,11 +311,13 @@ func TestNameIsBounded(t *testing.T) {
 }
 
 func TestParsePEM(t *testing.T) {
-	a, b := newRoot(t, caTemplate("A", -1)), newRoot(t, caTemplate("B", -1))
+	a := newRoot(t, caTemplate("A", -1))
+	b := newRoot(t, caTemplate("B", -1))
 	block := func(kind string, der []byte) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 	}
-	one, two := block("CERTIFICATE", a.Raw), block("CERTIFICATE", b.Raw)
+	one := block("CERTIFICATE", a.Raw)
+	two := block("CERTIFICATE", b.Raw)
 	for name, file := range map[string]string{"one": one, "with text": "subject=A\n" + one + "\nissuer=B\n", "CRLF": strings.ReplaceAll(one, "\n", "\r\n")} {
 		if all, err := certs.ParsePEM([]byte(file)); err != nil || len(all) != 1 || all[0].Digest() != a.Digest() {
 			t.Errorf("ParsePEM(%s) = %d certificates, %v", name, len(all), err)
@@ -392,7 +399,10 @@ func FuzzParsePEM(f *testing.F) {
 func TestValidityForms(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	key := newKey(t)
-	const utc, general = 23, 24
+	const (
+		utc     = 23
+		general = 24
+	)
 	for _, c := range []struct {
 		tag        byte
 		text, want string // "" if rejected

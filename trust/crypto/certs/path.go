@@ -108,7 +108,8 @@ type step struct {
 func (s *step) path(length int) []*Certificate {
 	path := make([]*Certificate, length)
 	for i := length - 1; i >= 0; i-- {
-		path[i], s = s.certificate, s.below
+		path[i] = s.certificate
+		s = s.below
 	}
 	return path
 }

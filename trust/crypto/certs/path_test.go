@@ -30,7 +30,9 @@ func TestPath(t *testing.T) {
 	subZero := root.issue(t, caTemplate("Sub Zero", 0))
 	deep := sub.issue(t, caTemplate("Deep", -1))
 	underZero := subZero.issueCAAnyway(t, "Under Zero")
-	leaf, zeroLeaf, deepLeaf := sub.issue(t, leafTemplate("Leaf")), subZero.issue(t, leafTemplate("Leaf")), deep.issue(t, leafTemplate("Leaf"))
+	leaf := sub.issue(t, leafTemplate("Leaf"))
+	zeroLeaf := subZero.issue(t, leafTemplate("Leaf"))
+	deepLeaf := deep.issue(t, leafTemplate("Leaf"))
 	pinned := newRoot(t, leafTemplate("Pinned"))
 	leafAsCA := authority{leaf.Certificate, leaf.key}.issueAnyway(t, "Under Leaf")
 
@@ -100,8 +102,10 @@ func TestPathLengthIsBounded(t *testing.T) {
 }
 
 func TestPathThroughCrossCertificates(t *testing.T) {
-	a, b := newRoot(t, caTemplate("A", -1)), newRoot(t, caTemplate("B", -1))
-	aByB, bByA := b.issueFor(t, caTemplate("A", -1), a.key), a.issueFor(t, caTemplate("B", -1), b.key)
+	a := newRoot(t, caTemplate("A", -1))
+	b := newRoot(t, caTemplate("B", -1))
+	aByB := b.issueFor(t, caTemplate("A", -1), a.key)
+	bByA := a.issueFor(t, caTemplate("B", -1), b.key)
 	leaf := a.issue(t, leafTemplate("Leaf"))
 	other := newRoot(t, caTemplate("Other", -1))
 	if path, err := pathTo(leaf.Certificate, list(aByB, bByA, a), list(b)); err != nil || len(path) != 3 {
@@ -150,10 +154,12 @@ func TestPathAmongRenewals(t *testing.T) {
 }
 
 func TestPathGivesUpOnTooManyCandidates(t *testing.T) {
-	key, signer := newKey(t), newKey(t)
+	key := newKey(t)
+	signer := newKey(t)
 	sample := rootWithKey(t, caTemplate("Same", -1), key)
 	tbs := craftedFrom(sample, key)
-	tbs.subject, tbs.extensions = sample.RawSubject, []extension{basicConstraintsCA}
+	tbs.subject = sample.RawSubject
+	tbs.extensions = []extension{basicConstraintsCA}
 	var many []*certs.Certificate
 	for range 600 { // each has its own unrelated key
 		tbs.spki = newKey(t).Public().Bytes()

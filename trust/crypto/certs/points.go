@@ -43,9 +43,11 @@ func (c *Certificate) CRLPoints() []crladdress.Point {
 // CRLAlternatives returns the addresses of cRLDistributionPoints, grouped by DistributionPoint. Those of one group serve the same CRL
 // (RFC 5280, 4.2.1.13). Another group may serve a copy of it, or its delta CRL.
 func (c *Certificate) CRLAlternatives() (groups [][]string) {
-	names, start := readPoints(c.crlPoints, c.RawIssuer), 0
+	names := readPoints(c.crlPoints, c.RawIssuer)
+	start := 0
 	for _, end := range names.ends {
-		groups, start = append(groups, names.uris[start:end:end]), end
+		groups = append(groups, names.uris[start:end:end])
+		start = end
 	}
 	return groups
 }

@@ -12,12 +12,15 @@ import (
 
 // A path uses the renewal of a CA that was in force at the given time. It fails only if there is none.
 func TestPathAtAMoment(t *testing.T) {
-	key, caKey := newKey(t), newKey(t)
+	key := newKey(t)
+	caKey := newKey(t)
 	from := func(template certs.Template, years ...int) certs.Template {
-		template.NotBefore, template.NotAfter = begin.Add(time365(years[0])), begin.Add(time365(years[1]))
+		template.NotBefore = begin.Add(time365(years[0]))
+		template.NotAfter = begin.Add(time365(years[1]))
 		return template
 	}
-	oldRoot, newRoot := rootWithKey(t, from(caTemplate("Root", -1), 0, 10), key), rootWithKey(t, from(caTemplate("Root", -1), 8, 20), key)
+	oldRoot := rootWithKey(t, from(caTemplate("Root", -1), 0, 10), key)
+	newRoot := rootWithKey(t, from(caTemplate("Root", -1), 8, 20), key)
 	oldCA := oldRoot.issueFor(t, from(caTemplate("CA", -1), 0, 5), caKey)
 	newCA := newRoot.issueFor(t, from(caTemplate("CA", -1), 6, 20), caKey)
 	leaf := oldCA.issue(t, from(leafTemplate("Leaf"), 1, 12))
@@ -50,7 +53,8 @@ func TestPathLength(t *testing.T) {
 	under := sub.issueCAAnyway(t, "Under")
 	renewed := sub.issueFor(t, leafTemplate("Sub"), newKey(t)) // to itself, with a new key
 	own := craftedFrom(sub, renewed.key)
-	own.subject, own.extensions = sub.RawSubject, []extension{basicConstraintsCA}
+	own.subject = sub.RawSubject
+	own.extensions = []extension{basicConstraintsCA}
 	selfIssued := authority{parse(t, own.sign(t, sub.key)), renewed.key}
 	pool := certs.NewPool(list(root), list(sub, under, selfIssued))
 	for _, c := range []struct {
@@ -89,7 +93,8 @@ func TestPathLength(t *testing.T) {
 func TestLinks(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	sub := root.issue(t, caTemplate("Sub", -1))
-	leaf, other := sub.issue(t, leafTemplate("Leaf")), sub.issue(t, leafTemplate("Other"))
+	leaf := sub.issue(t, leafTemplate("Leaf"))
+	other := sub.issue(t, leafTemplate("Other"))
 	first := certs.NewPool(list(root), list(sub))
 	cost := budget.New(budget.Second, nil)
 	for range 3 {
@@ -125,13 +130,15 @@ func TestManyRenewals(t *testing.T) {
 	key := newKey(t)
 	sample := rootWithKey(t, caTemplate("Same", -1), key)
 	tbs := craftedFrom(sample, key)
-	tbs.subject, tbs.extensions = sample.RawSubject, []extension{basicConstraintsCA}
+	tbs.subject = sample.RawSubject
+	tbs.extensions = []extension{basicConstraintsCA}
 	var many []*certs.Certificate
 	for i := range 300 {
 		tbs.serial = []byte{1, byte(i >> 8), byte(i)}
 		many = append(many, parse(t, tbs.sign(t, key)))
 	}
-	pool, work := certs.NewPool(list(newRoot(t, caTemplate("Same", -1))), many), budget.New(2*300*(budget.Signature+budget.Element), nil)
+	pool := certs.NewPool(list(newRoot(t, caTemplate("Same", -1))), many)
+	work := budget.New(2*300*(budget.Signature+budget.Element), nil)
 	for _, c := range many {
 		_, err := pool.Path(c, certs.PathOptions{FirstIsCertificateIssuer: true}, work)
 		if !errors.Is(err, certs.ErrNoPath) {

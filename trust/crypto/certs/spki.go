@@ -85,7 +85,8 @@ func readKey(spki cryptobyte.String) (key publicKey, defect string, err error) {
 
 func readRSA(der cryptobyte.String) (_ *rsa.PublicKey, bits int, _ error) {
 	var content cryptobyte.String
-	n, e := new(big.Int), 0
+	n := new(big.Int)
+	e := 0
 	if !der.ReadASN1(&content, asn1.SEQUENCE) || !der.Empty() || !content.ReadASN1Integer(n) || !content.ReadASN1Integer(&e) || !content.Empty() {
 		return nil, 0, errors.New("malformed RSA key")
 	}

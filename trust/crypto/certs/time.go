@@ -28,7 +28,11 @@ func readTime(s *cryptobyte.String) (trust.Time, error) {
 	} else if year = 1900 + r.pair(); year < 1950 {
 		year += 100
 	}
-	month, day, hour, minute, second := r.pair(), r.pair(), r.pair(), r.pair(), 0
+	month := r.pair()
+	day := r.pair()
+	hour := r.pair()
+	minute := r.pair()
+	second := 0
 	if tag == asn1.GeneralizedTime || (len(r.rest) > 0 && r.rest[0] >= '0' && r.rest[0] <= '9') {
 		second = r.pair()
 	}
@@ -71,7 +75,8 @@ func (r *digitReader) zone() time.Duration {
 	if sign == 'Z' {
 		return 0
 	}
-	hours, minutes := r.pair(), r.pair()
+	hours := r.pair()
+	minutes := r.pair()
 	offset := time.Duration(hours)*time.Hour + time.Duration(minutes)*time.Minute
 	r.bad = r.bad || (sign != '+' && sign != '-') || hours > 23 || minutes > 59 || offset == 0
 	if sign == '-' {

@@ -93,7 +93,8 @@ func (c *Certificate) checkUse(u Use) error {
 // does clientAuth on its own, because people and organizations sign with login certificates. It does not count next to other purposes,
 // because server certificates list it too.
 func signsDocuments(purposes []string) bool {
-	login, foreign := false, false
+	login := false
+	foreign := false
 	for _, p := range purposes {
 		switch {
 		case p == emailProtection, p == DocumentSigning:

@@ -24,7 +24,8 @@ func VerifyBatch(signatures []Signed, good []bool) {
 	for len(signatures) > 0 {
 		n := min(len(signatures), batchSize)
 		verifyBatch(signatures[:n], good)
-		signatures, good = signatures[n:], good[n:]
+		signatures = signatures[n:]
+		good = good[n:]
 	}
 }
 

@@ -68,7 +68,8 @@ func TestVerifyBatch(t *testing.T) {
 // Signatures crafted so that s·G = ±t·P give the same result in a batch as alone, and do not affect their neighbours.
 func TestProvokedInBatch(t *testing.T) {
 	n := new(big.Int).SetBytes(unhex(t, order))
-	hostile, honest := fixedKey(t, sampleD), generate(t)
+	hostile := fixedKey(t, sampleD)
+	honest := generate(t)
 	tables := newTables(t, 2*TableSize)
 	tables.SetKeys([]*PublicKey{hostile.Public(), honest.Public()})
 	tables.build()

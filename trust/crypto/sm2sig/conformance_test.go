@@ -77,7 +77,9 @@ func TestConformanceSM2(t *testing.T) {
 			return good
 		}
 		for _, v := range f.MessageVectors.Cases {
-			k, message, der := keys[f.MessageVectors.Key], unhex(t, v.MessageHex), unhex(t, v.SignatureDerHex)
+			k := keys[f.MessageVectors.Key]
+			message := unhex(t, v.MessageHex)
+			der := unhex(t, v.SignatureDerHex)
 			id := defaultUserID
 			if v.UserID != nil {
 				id = *v.UserID

@@ -91,7 +91,8 @@ func TestBouncyCastle(t *testing.T) {
 	const jars = "/usr/share/java/bcprov.jar:/usr/share/java/bcpkix.jar:/usr/share/java/bcutil.jar"
 	tier.Need(t, "javac")
 	tier.Need(t, "/usr/share/java/bcpkix.jar")
-	k, dir := generate(t), t.TempDir()
+	k := generate(t)
+	dir := t.TempDir()
 	for name, content := range map[string][]byte{"ours.pem": succeed(k.EncryptPEM(passphrase)), "passphrase": passphrase} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)

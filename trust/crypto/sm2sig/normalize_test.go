@@ -7,7 +7,8 @@ import (
 
 // TestNormalize covers every signature form found in certificates and seals.
 func TestNormalize(t *testing.T) {
-	r, s := bytes.Repeat([]byte{0x91}, 32), append([]byte{0, 0}, bytes.Repeat([]byte{0x17}, 30)...)
+	r := bytes.Repeat([]byte{0x91}, 32)
+	s := append([]byte{0, 0}, bytes.Repeat([]byte{0x17}, 30)...)
 	raw := append(bytes.Clone(r), s...)
 	integers := func(all ...[]byte) []byte {
 		var content []byte
@@ -16,7 +17,8 @@ func TestNormalize(t *testing.T) {
 		}
 		return append([]byte{0x30, byte(len(content))}, content...)
 	}
-	signed, short := append([]byte{0}, r...), s[2:]
+	signed := append([]byte{0}, r...)
+	short := s[2:]
 	for _, c := range []struct {
 		name  string
 		value []byte

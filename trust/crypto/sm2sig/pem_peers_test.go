@@ -46,7 +46,8 @@ func TestKeyFileByGmSSLsRules(t *testing.T) {
 	if found == nil || block.Type != "ENCRYPTED PRIVATE KEY" {
 		t.Fatalf("EncryptPEMForGmSSL() = %s %x, want GmSSL's layout", block.Type, block.Bytes)
 	}
-	salt, iv := succeed(hex.DecodeString(found[1])), succeed(hex.DecodeString(found[2]))
+	salt := succeed(hex.DecodeString(found[1]))
+	iv := succeed(hex.DecodeString(found[2]))
 	if want := encrypt(Rounds, salt, iv); !bytes.Equal(block.Bytes, want) {
 		t.Errorf("EncryptPEMForGmSSL() = %x, want %x", block.Bytes, want)
 	}

@@ -95,7 +95,8 @@ func TestGenerate(t *testing.T) {
 	if _, err := Generate(brokenReader{}); err == nil {
 		t.Error("Generate without randomness = no error, want one")
 	}
-	a, b := generate(t), generate(t)
+	a := generate(t)
+	b := generate(t)
 	if a.Public().Equal(b.Public()) {
 		t.Error("two generated keys are equal")
 	}

@@ -7,7 +7,8 @@ import (
 
 // Verify agrees with the library on valid and invalid signatures.
 func TestReferenceVerify(t *testing.T) {
-	k, other := generate(t), generate(t).Public()
+	k := generate(t)
+	other := generate(t).Public()
 	message := []byte("of some three hundred bytes")
 	rs, err := k.SignRaw(message)
 	if err != nil {

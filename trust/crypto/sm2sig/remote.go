@@ -46,7 +46,8 @@ func (k *PrivateKey) signHeld(message []byte) ([]byte, error) {
 func (k *PrivateKey) decryptHeld(ciphertext []byte, order Order) ([]byte, error) {
 	size := len(ciphertext) - CiphertextOverhead
 	if order == C1C2C3 {
-		c2, c3 := ciphertext[pointSize:pointSize+size], ciphertext[pointSize+size:]
+		c2 := ciphertext[pointSize : pointSize+size]
+		c3 := ciphertext[pointSize+size:]
 		ciphertext = append(append(ciphertext[:pointSize:pointSize], c3...), c2...)
 	}
 	message, err := k.remote.Decrypt(ciphertext)

@@ -76,7 +76,8 @@ func (t *Tables) Admit(keys []*PublicKey) {
 
 func (t *Tables) replace(keys []*PublicKey) {
 	before := t.known
-	t.known, t.order = make(map[trust.KeyID]*knownKey, len(keys)), nil
+	t.known = make(map[trust.KeyID]*knownKey, len(keys))
+	t.order = nil
 	for _, k := range keys {
 		if k == nil || k.point == nil {
 			continue

@@ -92,7 +92,8 @@ func TestAccept(t *testing.T) {
 	if renewed.known.Load().table.Load() != kept {
 		t.Error("a key that stayed did not keep its table")
 	}
-	got, want := tables.Stats(), (TablesStats{Known: 3, Tables: 3, Bytes: 3 * TableSize, Budget: 3*TableSize + 1})
+	got := tables.Stats()
+	want := (TablesStats{Known: 3, Tables: 3, Bytes: 3 * TableSize, Budget: 3*TableSize + 1})
 	if got != want {
 		t.Errorf("Stats = %+v, want %+v", got, want)
 	}
@@ -139,7 +140,8 @@ func TestBudget(t *testing.T) {
 	keys := publicKeys(t, 6)
 	message := []byte("m")
 	rs := make([]byte, RawSize)
-	rs[31], rs[63] = 1, 1
+	rs[31] = 1
+	rs[63] = 1
 	use := func(times int, keys ...*PublicKey) {
 		for range times {
 			for _, k := range keys {
@@ -239,7 +241,9 @@ func TestManyKeys(t *testing.T) {
 	for i := range many {
 		// SetKeys compares only IDs, so the keys can share a point.
 		k := &PublicKey{point: one.point, spki: one.spki, za: one.za}
-		k.id[0], k.id[1], k.id[2] = byte(i>>16), byte(i>>8), byte(i)
+		k.id[0] = byte(i >> 16)
+		k.id[1] = byte(i >> 8)
+		k.id[2] = byte(i)
 		many[i] = k
 	}
 	tables := newTables(t, 4*TableSize)

@@ -58,7 +58,8 @@ func TestVerifyRejectsDER(t *testing.T) {
 // bothWays returns k without a table and with one.
 func bothWays(t testing.TB, k *PublicKey) []*PublicKey {
 	t.Helper()
-	without, with := again(t, k), again(t, k)
+	without := again(t, k)
+	with := again(t, k)
 	tables := newTables(t, TableSize)
 	tables.SetKeys([]*PublicKey{with})
 	if tables.build() != 1 || with.table() == nil {
@@ -68,7 +69,8 @@ func bothWays(t testing.TB, k *PublicKey) []*PublicKey {
 }
 
 func TestSignAndVerify(t *testing.T) {
-	k, other := generate(t), generate(t)
+	k := generate(t)
+	other := generate(t)
 	for _, message := range [][]byte{{0}, []byte("m"), bytes.Repeat([]byte("long "), 1000)} {
 		der, err := k.Sign(message)
 		if err != nil {
@@ -150,7 +152,8 @@ func TestLeadingZeros(t *testing.T) {
 		if rs[0] != 0 && rs[32] != 0 {
 			continue
 		}
-		shortR, shortS = shortR || rs[0] == 0, shortS || rs[32] == 0
+		shortR = shortR || rs[0] == 0
+		shortS = shortS || rs[32] == 0
 		if !k.Public().VerifyRaw(message, rs) {
 			t.Errorf("VerifyRaw(%x) = false, want true", rs)
 		}
@@ -170,7 +173,8 @@ func TestAgreesWithLibrary(t *testing.T) {
 		if i%2 == 1 {
 			der[len(der)-1] ^= 1
 		}
-		got, want := k.Public().Verify(message, der), sm2.VerifyASN1WithSM2(k.public.point, nil, message, der)
+		got := k.Public().Verify(message, der)
+		want := sm2.VerifyASN1WithSM2(k.public.point, nil, message, der)
 		if got != want || want != (i%2 == 0) {
 			t.Errorf("Verify of signature %d = %v, the library says %v, want %v", i, got, want, i%2 == 0)
 		}

@@ -32,7 +32,9 @@ func atVersion(data []byte) []byte {
 	if len(data) == 0 {
 		return nil
 	}
-	major, info, size := data[0]>>5, data[0]&31, 1
+	major := data[0] >> 5
+	info := data[0] & 31
+	size := 1
 	if info >= 24 {
 		size += 1 << (info - 24) // the count follows in 1, 2, 4 or 8 bytes
 	}

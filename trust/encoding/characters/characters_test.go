@@ -73,14 +73,18 @@ func TestPrintable(t *testing.T) {
 
 // TestPrintableCount is a known-answer test over all code points. Changing the set requires a new format version.
 func TestPrintableCount(t *testing.T) {
-	n, sum := 0, uint64(0)
+	n := 0
+	sum := uint64(0)
 	for r := rune(0); r <= utf8.MaxRune; r++ {
 		if characters.Printable(r) {
 			n++
 			sum += uint64(r)
 		}
 	}
-	const wantN, wantSum = 253_721, 34_069_407_092
+	const (
+		wantN   = 253_721
+		wantSum = 34_069_407_092
+	)
 	if n != wantN || sum != wantSum {
 		t.Errorf("%d characters are printable, their sum is %d; want %d, %d: rule J4 of docs/spec.md fixes the set", n, sum, wantN, wantSum)
 	}

@@ -31,7 +31,10 @@ func TestDecode(t *testing.T) {
 }
 
 func TestGB18030(t *testing.T) {
-	const in, want = "\xfe\x9f\xfe\x59\xaa\xa1\xa3\xa0\x84\x31\xa4\x37\xe3\x32\x9a\x35", "\u4dae\u9fb4\ue000\ue5e5\ufffd\U0010ffff"
+	const (
+		in   = "\xfe\x9f\xfe\x59\xaa\xa1\xa3\xa0\x84\x31\xa4\x37\xe3\x32\x9a\x35"
+		want = "\u4dae\u9fb4\ue000\ue5e5\ufffd\U0010ffff"
+	)
 	if got, ok := charset.GB18030.Decode([]byte(in)); !ok || got != want {
 		t.Errorf("Decode(% x) = %+q, %v, want %+q", in, got, ok, want)
 	}

@@ -106,9 +106,11 @@ func decodeGB(b []byte, euro bool) (text string, ok bool) {
 		var r rune
 		switch {
 		case b[0] < utf8.RuneSelf:
-			r, size = rune(b[0]), 1
+			r = rune(b[0])
+			size = 1
 		case b[0] == 0x80 && euro:
-			r, size = '€', 1
+			r = '€'
+			size = 1
 		case size > 0 && n < basicCodes:
 			r = rune(basicPlane()[n])
 		case firstBeyond <= n && n-firstBeyond <= utf8.MaxRune-0x10000:
@@ -116,7 +118,8 @@ func decodeGB(b []byte, euro bool) (text string, ok bool) {
 		default:
 			return "", false
 		}
-		out, b = utf8.AppendRune(out, r), b[size:]
+		out = utf8.AppendRune(out, r)
+		b = b[size:]
 	}
 	return string(out), true
 }

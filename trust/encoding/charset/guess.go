@@ -22,11 +22,13 @@ const firstNotLatin = 0x250
 // Add looks at the next part of the file. Parts must end between characters, as lines do.
 func (g *Guesser) Add(part []byte) {
 	g.marked = g.marked || (!g.started && bytes.HasPrefix(part, []byte("\ufeff")))
-	g.started, g.invalid = true, g.invalid || !utf8.Valid(part)
+	g.started = true
+	g.invalid = g.invalid || !utf8.Valid(part)
 	for !g.invalid && !g.notHan && len(part) > 0 {
 		r, size := utf8.DecodeRune(part)
 		if size > 1 {
-			g.notHan, g.notLatin = size > 2 || part[1] < 0xa1, g.notLatin || r >= firstNotLatin
+			g.notHan = size > 2 || part[1] < 0xa1
+			g.notLatin = g.notLatin || r >= firstNotLatin
 		}
 		part = part[size:]
 	}

@@ -22,7 +22,8 @@ const javaDecoder = `class Decode { public static void main(String[] a) throws E
 
 // The programs follow different editions. Where one returns another code point, it must be the other code of the same character.
 func TestAllCodesAgainstOtherDecoders(t *testing.T) {
-	java, codes := filepath.Join(t.TempDir(), "Decode.java"), allCodes()
+	java := filepath.Join(t.TempDir(), "Decode.java")
+	codes := allCodes()
 	if err := os.WriteFile(java, []byte(javaDecoder), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -26,12 +26,14 @@ func allCodes() (all [][]byte) {
 
 func TestEachCharacterHasOneCode(t *testing.T) {
 	text, ok := charset.GB18030.Decode(bytes.Join(allCodes(), nil))
-	seen, n := make([]bool, 0x110000), 0
+	seen := make([]bool, 0x110000)
+	n := 0
 	for _, r := range text {
 		if seen[r] || r < 0x80 {
 			t.Fatalf("%U has two codes", r)
 		}
-		seen[r], n = true, n+1
+		seen[r] = true
+		n = n + 1
 	}
 	if want := 0x110000 - 0x800 - 0x80; !ok || n != want { // without surrogates and ASCII
 		t.Errorf("decoded %d characters, %v, want %d", n, ok, want)

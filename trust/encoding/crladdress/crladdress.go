@@ -43,7 +43,8 @@ func Parse(s string) (Address, error) {
 		return Address{}, errors.New("want an address that starts with ldap://, http:// or https://")
 	}
 	end := strings.IndexAny(rest+"/", "/?")
-	host, rest := lower(rest[:end]), strings.TrimPrefix(rest[end:], "/")
+	host := lower(rest[:end])
+	rest = strings.TrimPrefix(rest[end:], "/")
 	if !characters.ValidHTTPS("https://" + host) {
 		return Address{}, errors.New("want a host name or an IP address, with an optional port and without a user")
 	}
@@ -102,7 +103,8 @@ func PointOfDN(dn string) Point {
 
 // Below returns the address of the entry dn on a's server. It reports false unless a is an LDAP address of an entry above dn.
 func (a Address) Below(dn string) (string, bool) {
-	base, entry := split(a.DN), split(dn)
+	base := split(a.DN)
+	entry := split(dn)
 	if a.URL != "" || len(entry) <= len(base) || !slices.Equal(base, entry[len(entry)-len(base):]) {
 		return "", false
 	}
@@ -127,7 +129,8 @@ func split(dn string) (rdns []string) {
 				value = value[strings.IndexByte(value, '"')+1:n-1] + value[n:]
 			}
 			words := strings.FieldsFunc(string(unescape(value, '\\')), func(r rune) bool { return r == ' ' })
-			rdns, start = append(rdns, lower(kind+"="+strings.Join(words, " "))), i+1
+			rdns = append(rdns, lower(kind+"="+strings.Join(words, " ")))
+			start = i + 1
 		}
 	}
 	return rdns
@@ -155,9 +158,11 @@ func unescape(s string, mark byte) []byte {
 		c := s[i]
 		if c == mark && i+1 < len(s) {
 			if n, ok := hexByte(s[i+1:]); ok {
-				c, i = n, i+2
+				c = n
+				i = i + 2
 			} else if mark == '\\' {
-				c, i = s[i+1], i+1
+				c = s[i+1]
+				i = i + 1
 			}
 		}
 		out = append(out, c)

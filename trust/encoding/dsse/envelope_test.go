@@ -112,7 +112,8 @@ func TestMarshalRefuses(t *testing.T) {
 }
 
 func TestSignReplaces(t *testing.T) {
-	a, b := generate(t), generate(t)
+	a := generate(t)
+	b := generate(t)
 	e := dsse.New(exampleType, []byte("p"))
 	sign(t, e, a)
 	sign(t, e, b)

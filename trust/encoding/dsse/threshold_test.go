@@ -12,7 +12,10 @@ import (
 )
 
 func TestVerify(t *testing.T) {
-	a, b, c, stranger := generate(t), generate(t), generate(t), generate(t)
+	a := generate(t)
+	b := generate(t)
+	c := generate(t)
+	stranger := generate(t)
 	abc := []*sm2sig.PublicKey{a.Public(), b.Public(), c.Public()}
 	signedBy := func(keys ...*sm2sig.PrivateKey) *dsse.Envelope {
 		e := dsse.New(exampleType, []byte(`{"version":1}`))
@@ -83,7 +86,8 @@ func TestVerify(t *testing.T) {
 }
 
 func TestVerifyRefusesContradictions(t *testing.T) {
-	a, b := generate(t), generate(t)
+	a := generate(t)
+	b := generate(t)
 	e := dsse.New(exampleType, []byte("p"))
 	sign(t, e, a)
 	sign(t, e, b)

@@ -114,7 +114,8 @@ func makePlan(t reflect.Type) *plan {
 	pointer := reflect.PointerTo(t)
 	switch {
 	case t.Kind() == reflect.Pointer:
-		p.shape, p.element = shapePointer, makePlan(t.Elem())
+		p.shape = shapePointer
+		p.element = makePlan(t.Elem())
 	case t.Kind() == reflect.Interface:
 		p.shape = shapeAny
 	case pointer.Implements(rawReaderType), pointer.Implements(rawWriterType):
@@ -140,7 +141,9 @@ func (p *plan) fill(t reflect.Type) {
 	case reflect.Float32, reflect.Float64:
 		p.shape = shapeFloat
 	case reflect.Map:
-		p.shape, p.key, p.element = shapeMap, makePlan(t.Key()), makePlan(t.Elem())
+		p.shape = shapeMap
+		p.key = makePlan(t.Key())
+		p.element = makePlan(t.Elem())
 	case reflect.Slice, reflect.Array:
 		p.element = makePlan(t.Elem())
 		switch {
@@ -152,7 +155,8 @@ func (p *plan) fill(t reflect.Type) {
 			p.shape = shapeList
 		}
 	case reflect.Struct:
-		p.shape, p.named = shapeObject, map[string]int{}
+		p.shape = shapeObject
+		p.named = map[string]int{}
 		p.addFields(t, nil)
 	}
 }

@@ -16,7 +16,8 @@ func (s *scanner) read(p *plan, v reflect.Value) error {
 		if v.IsNil() {
 			v.Set(reflect.New(v.Type().Elem()))
 		}
-		p, v = p.element, v.Elem()
+		p = p.element
+		v = v.Elem()
 	}
 	kind, err := s.kind()
 	if err != nil {

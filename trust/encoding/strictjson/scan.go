@@ -153,7 +153,8 @@ func (s *scanner) chars() ([]byte, error) {
 			if err != nil {
 				return nil, err
 			}
-			decoded, start = utf8.AppendRune(decoded, r), s.at
+			decoded = utf8.AppendRune(decoded, r)
+			start = s.at
 		case c < ' ':
 			return nil, s.syntax("control character in a string")
 		default:

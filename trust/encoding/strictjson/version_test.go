@@ -35,7 +35,8 @@ func FuzzUnmarshalVersion(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var got, want document
-		err, plain := strictjson.UnmarshalVersion("x", data, 1, &got), strictjson.Unmarshal(data, &want)
+		err := strictjson.UnmarshalVersion("x", data, 1, &got)
+		plain := strictjson.Unmarshal(data, &want)
 		if (err == nil) != (plain == nil && want.Version == 1) {
 			t.Errorf("UnmarshalVersion(%q) = %v, but Unmarshal gives version %d, %v", data, err, want.Version, plain)
 		}

@@ -156,7 +156,8 @@ func appendMap(dst []byte, p *plan, v reflect.Value) (_ []byte, err error) {
 	}
 	entries := make([]entry, 0, v.Len())
 	for each := v.MapRange(); each.Next(); {
-		key, value := each.Key(), each.Value()
+		key := each.Key()
+		value := each.Value()
 		name := key.String()
 		if p.key.shape == shapeText {
 			text, err := addressed(key).(encoding.TextMarshaler).MarshalText()

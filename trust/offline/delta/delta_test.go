@@ -86,15 +86,19 @@ func TestRejectedManifests(t *testing.T) {
 		"another version":         func(m *delta.Manifest) { m.Version++ },
 		"a number without a next": func(m *delta.Manifest) { m.Number = statuslog.MaxNumber },
 		"a base with leaves":      func(m *delta.Manifest) { m.Base = true },
-		"a base without lists":    func(m *delta.Manifest) { m.Base, m.National, m.Provinces = true, nil, nil },
-		"a list without payload":  func(m *delta.Manifest) { m.National.Payloads = nil },
-		"no lists":                func(m *delta.Manifest) { m.National = &delta.National{First: 1} },
-		"a province twice":        func(m *delta.Manifest) { m.Provinces[1].Code = "310000" },
-		"a path as province":      func(m *delta.Manifest) { m.Provinces[0].Code = "../x" },
-		"a tiny leaf":             func(m *delta.Manifest) { m.Provinces[0].Leaves[0] = nil },
-		"too many leaves":         func(m *delta.Manifest) { m.Provinces[0].Leaves[0] = make([]byte, delta.MaxInlineBytes+1) },
-		"two proofs":              func(m *delta.Manifest) { m.Provinces[0].Proof = make(delta.Digests, 2) },
-		"a huge head":             func(m *delta.Manifest) { m.Provinces[0].Head = make([]byte, 1<<20) },
+		"a base without lists": func(m *delta.Manifest) {
+			m.Base = true
+			m.National = nil
+			m.Provinces = nil
+		},
+		"a list without payload": func(m *delta.Manifest) { m.National.Payloads = nil },
+		"no lists":               func(m *delta.Manifest) { m.National = &delta.National{First: 1} },
+		"a province twice":       func(m *delta.Manifest) { m.Provinces[1].Code = "310000" },
+		"a path as province":     func(m *delta.Manifest) { m.Provinces[0].Code = "../x" },
+		"a tiny leaf":            func(m *delta.Manifest) { m.Provinces[0].Leaves[0] = nil },
+		"too many leaves":        func(m *delta.Manifest) { m.Provinces[0].Leaves[0] = make([]byte, delta.MaxInlineBytes+1) },
+		"two proofs":             func(m *delta.Manifest) { m.Provinces[0].Proof = make(delta.Digests, 2) },
+		"a huge head":            func(m *delta.Manifest) { m.Provinces[0].Head = make([]byte, 1<<20) },
 	} {
 		m := manifest()
 		change(m)
@@ -111,7 +115,8 @@ func TestRejectedManifests(t *testing.T) {
 }
 
 func TestRejectedNames(t *testing.T) {
-	s, d := series.String(), trust.Digest{0xab}.String()
+	s := series.String()
+	d := trust.Digest{0xab}.String()
 	for _, name := range []string{
 		"", "../latest", "latest.", s + "-07.base", s + "-+7.base", s + "--7.delta", s + "00-7.base", strings.ToUpper(s) + "-7.base",
 		s + "-9007199254740992.base", strings.ToUpper(d) + ".doc", d + ".doc/", "31-0-0-" + d + ".log", "310000-53-0-" + d + ".log",

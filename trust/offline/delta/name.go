@@ -107,7 +107,8 @@ func ParseName(name string) (Name, error) {
 	n := Name{Kind: KindPointer}
 	switch { // a field that does not parse gives another spelling
 	case len(fields) == 2 && (extension == "base" || extension == "delta"):
-		n.Kind, n.Number = KindDelta, number(1)
+		n.Kind = KindDelta
+		n.Number = number(1)
 		if extension == "base" {
 			n.Kind = KindBase
 		}
@@ -121,7 +122,8 @@ func ParseName(name string) (Name, error) {
 		n.Node = statuslog.Node{Level: uint(level), Index: min(number(2), statuslog.MaxNumber>>level)}
 		n.Node.Hash, _ = trust.ParseDigest(fields[3])
 		if code, err := trust.ParseProvince(fields[0]); err == nil {
-			n.Kind, n.Province = KindSubtree, code
+			n.Kind = KindSubtree
+			n.Province = code
 		}
 	}
 	if n.String() != name {

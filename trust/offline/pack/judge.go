@@ -30,8 +30,10 @@ const (
 
 // doubt returns "" if the clock is plausible.
 func (v *Verified) doubt(c Clock) Doubt {
-	policy, issued := v.national.Policy, v.manifest.Issued
-	skew, lifetime := trust.Time(policy.Skew), policy.Clocks.MaxHeadAge+policy.Clocks.Grace
+	policy := v.national.Policy
+	issued := v.manifest.Issued
+	skew := trust.Time(policy.Skew)
+	lifetime := policy.Clocks.MaxHeadAge + policy.Clocks.Grace
 	for code := range v.held {
 		clocks := v.View().Provinces[code].Entry.ClocksOf(policy)
 		lifetime = max(lifetime, clocks.MaxHeadAge+clocks.Grace)
@@ -121,7 +123,8 @@ func (v *Verified) Summary(c Clock) Summary {
 		Provinces:     []ProvinceSummary{},
 	}
 	for _, held := range v.manifest.Provinces {
-		code, p := held.Code, v.View().Provinces[held.Code]
+		code := held.Code
+		p := v.View().Provinces[held.Code]
 		freshness := registry.Expired
 		if s.Doubt == "" && v.packedFresh(code) {
 			freshness = v.View().Age(code, c.Now).Freshness

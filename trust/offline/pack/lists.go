@@ -112,7 +112,8 @@ func (v *Verified) indexOf(part Ref, entry *national.Province) (*index, error) {
 
 // readIndex returns nil for anything but an intact index.
 func readIndex(stored []byte) *index {
-	x, end := new(index), len(stored)-crc32.Size
+	x := new(index)
+	end := len(stored) - crc32.Size
 	if end < 0 || binary.BigEndian.Uint32(stored[end:]) != crc32.ChecksumIEEE(stored[:end]) || decode(stored[:end], x) != nil {
 		return nil
 	}

@@ -232,15 +232,19 @@ func TestCheckFollows(t *testing.T) {
 // After a compromise a pack goes back to the pinned head. It may carry no later one, and the stolen keys sign no pack.
 func TestCompromisedProvince(t *testing.T) {
 	f := newFixture()
-	stolen, other := f.province, f.world.Admit("330000")
+	stolen := f.province
+	other := f.world.Admit("330000")
 	f.addNational(f.world.NextNational(nil).Raw)
-	f.Signer, f.province = other.Code, other
+	f.Signer = other.Code
+	f.province = other
 	f.part.Head = stolen.NextHead(now, nil).Raw
 	before := f.verified()
 	f.addNational(f.world.NextNational(func(l *national.List) {
 		e := &l.Provinces[0]
 		e.History = []national.Period{{Status: e.Status, Since: e.Since}}
-		e.Status, e.Since, e.Compromised = national.Suspended, now, new(stolen.Heads[0].Compromise())
+		e.Status = national.Suspended
+		e.Since = now
+		e.Compromised = new(stolen.Heads[0].Compromise())
 	}).Raw)
 	if _, err := f.verify(); codeOf(err) != trust.WrongSuccession {
 		t.Errorf("Verify(a later head) = %v, want %s", err, trust.WrongSuccession)
@@ -249,7 +253,8 @@ func TestCompromisedProvince(t *testing.T) {
 	if err := f.verified().CheckFollows(before); err != nil {
 		t.Errorf("CheckFollows(back to the pinned head) = %v, want nil", err)
 	}
-	f.Signer, f.province = stolen.Code, stolen
+	f.Signer = stolen.Code
+	f.province = stolen
 	if _, err := f.verify(); codeOf(err) != trust.BadSignature {
 		t.Errorf("Verify(signed with a stolen key) = %v, want %s", err, trust.BadSignature)
 	}
@@ -291,7 +296,8 @@ func TestTheCatalogueHoldsOffline(t *testing.T) {
 			l.Catalogue = national.Catalogue{{Code: "licence", NameZH: "示例证", DefinedBy: "示例部", Sensitive: true}}
 		})
 		d := f.province.NextList(func(l *list.List) {
-			l.Counter, l.OpenedTypes = []list.CounterFields{{Type: "licence", Fields: []string{"等级"}}}, opened
+			l.Counter = []list.CounterFields{{Type: "licence", Fields: []string{"等级"}}}
+			l.OpenedTypes = opened
 		})
 		f.addNational(f.world.National().Raw)
 		f.setList(d)

@@ -97,7 +97,8 @@ func Receive(raw []byte) (signed []byte, pinned []Ref, arrived Parts, _ error) {
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	pinned, all := m.Parts(), Parts{}
+	pinned = m.Parts()
+	all := Parts{}
 	for _, part := range a.Parts {
 		all.Add(part)
 	}

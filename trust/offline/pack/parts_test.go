@@ -35,7 +35,8 @@ func (f *fixture) withSecondProvince() string {
 	good, _ := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}}).Issue()
 	f.world.NextNational(nil)
 	m := packtest.Manifest(f.world, f.parts, p)
-	f.National, f.Provinces = m.National, append(f.Provinces, m.Provinces...)
+	f.National = m.National
+	f.Provinces = append(f.Provinces, m.Provinces...)
 	f.part = &f.Provinces[0]
 	return good
 }
@@ -105,7 +106,8 @@ func TestBadIndexIsMadeAgain(t *testing.T) {
 	f := newFixture()
 	f.withSecondProvince()
 	uses := f.verified().Uses()
-	name, other := uses[len(uses)-2], uses[len(uses)-1]
+	name := uses[len(uses)-2]
+	other := uses[len(uses)-1]
 	good := f.parts[name]
 	flipped := bytes.Clone(good)
 	flipped[len(flipped)/2] ^= 1
@@ -154,7 +156,8 @@ func TestDownload(t *testing.T) {
 		t.Fatalf("Download() = %v after %d requests, want nil after 3", err, requests)
 	}
 	dropped := f.part.Layers[0].Digest
-	f.part.Layers, requests = nil, 0
+	f.part.Layers = nil
+	requests = 0
 	_, second, err := packtest.Download(first, oneAtATime)
 	if err != nil || requests != 1 || second[dropped] != nil || first[dropped] == nil {
 		t.Errorf("an update: %v after %d requests, want nil after 1, and the unused part only in the old pack", err, requests)

@@ -70,7 +70,8 @@ func (h *History) Record(authority string, kind statuslog.Kind, s trust.Subject,
 	if h.changes == nil {
 		h.changes = map[setKey][]change{}
 	}
-	key, c := setKey{authority, kind}, change{prefix: golomb.Prefix(s), at: uint32(at), step: -1}
+	key := setKey{authority, kind}
+	c := change{prefix: golomb.Prefix(s), at: uint32(at), step: -1}
 	if joined {
 		c.step = 1
 	}
@@ -87,7 +88,8 @@ func (h *History) Layers() [][]Set {
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(h.changes), byName) {
 		for i, set := range split(h.changes[key], ends) {
-			set.Authority, set.Kind = key.authority, key.kind
+			set.Authority = key.authority
+			set.Kind = key.kind
 			if len(set.Code)+len(set.Added)+len(set.Removed) > 0 {
 				layers[i] = append(layers[i], set)
 			}
@@ -129,7 +131,8 @@ func split(changes []change, ends []uint32) []Set {
 	sets := make([]Set, len(ends))
 	var first golomb.Builder
 	for len(changes) > 0 {
-		prefix, members := changes[0].prefix, int32(0)
+		prefix := changes[0].prefix
+		members := int32(0)
 		for i, end := range ends {
 			was := members > 0
 			for ; len(changes) > 0 && changes[0].prefix == prefix && changes[0].at <= end; changes = changes[1:] {

@@ -26,11 +26,13 @@ func partsOf(h *pack.History) (parts [][]byte) {
 // Subjects join and leave at random times, which need not even ascend.
 func TestLayersHoldTheLastState(t *testing.T) {
 	const subjects = 6000
-	random, authorities := rand.New(rand.NewPCG(1, 2)), []string{"a", "b"}
+	random := rand.New(rand.NewPCG(1, 2))
+	authorities := []string{"a", "b"}
 	var h pack.History
 	var member [2][subjects]bool
 	for i := range 20_000 {
-		a, n := random.IntN(2), random.IntN(subjects)
+		a := random.IntN(2)
+		n := random.IntN(subjects)
 		member[a][n] = !member[a][n]
 		h.Record(authorities[a], statuslog.KindCredential, subjectOf(uint64(n)), member[a][n], now+trust.Time(i+random.IntN(3000)))
 	}
@@ -38,7 +40,8 @@ func TestLayersHoldTheLastState(t *testing.T) {
 	if len(parts) != 3 {
 		t.Fatalf("%d layers, want 3", len(parts))
 	}
-	has, members := trusttest.Must(pack.ReadLayers(parts...)), 0
+	has := trusttest.Must(pack.ReadLayers(parts...))
+	members := 0
 	for a, authority := range authorities {
 		for n, want := range member[a] {
 			if got := has(authority, subjectOf(uint64(n))); got != want {
@@ -61,7 +64,8 @@ func TestLayersHoldTheLastState(t *testing.T) {
 
 func TestATwinDoesNotRemoveAMember(t *testing.T) {
 	var h pack.History
-	revoked, twin := subjectOf(1), subjectOf(1)
+	revoked := subjectOf(1)
+	twin := subjectOf(1)
 	twin[31] = 1
 	h.Record("a", statuslog.KindCredential, revoked, true, now)
 	h.Record("a", statuslog.KindCredential, twin, true, now+1)
@@ -73,7 +77,10 @@ func TestATwinDoesNotRemoveAMember(t *testing.T) {
 
 // After a bulk load, each update has some revocations and the end of an old suspension.
 func TestSmallChangesMakeSmallUpdates(t *testing.T) {
-	const loaded, updates = 70_000, 20
+	const (
+		loaded  = 70_000
+		updates = 20
+	)
 	var h pack.History
 	for n := range uint64(loaded) {
 		h.Record("a", statuslog.KindCredential, subjectOf(n), true, now+trust.Time(n/1000))
@@ -87,7 +94,8 @@ func TestSmallChangesMakeSmallUpdates(t *testing.T) {
 		}
 		return size
 	}
-	first, later := fetch(), 0
+	first := fetch()
+	later := 0
 	for i := range uint64(updates) {
 		at := now + hour*trust.Time(i+1)
 		h.Record("a", statuslog.KindCredential, subjectOf(i), false, at)

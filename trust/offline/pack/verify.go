@@ -91,7 +91,8 @@ func (v *Verified) addNational(ref Ref, readNational func([]byte) (*national.Doc
 	} else {
 		err = d.CheckFollows(v.national)
 	}
-	v.national, v.chain = d, append(v.chain, d.Digest)
+	v.national = d
+	v.chain = append(v.chain, d.Digest)
 	return err
 }
 
@@ -116,7 +117,9 @@ func (v *Verified) addProvince(p *Province, entry *national.Province) error {
 
 // newView returns a view that has read no trust list yet. Provinces outside the pack are members without data.
 func (v *Verified) newView() *registry.View {
-	n, issued, provinces := v.national, v.manifest.Issued, map[trust.Province]*registry.Province{}
+	n := v.national
+	issued := v.manifest.Issued
+	provinces := map[trust.Province]*registry.Province{}
 	for i := range n.Provinces {
 		into := &registry.Province{Code: n.Provinces[i].Code, Entry: &n.Provinces[i]}
 		provinces[into.Code] = into
@@ -124,7 +127,8 @@ func (v *Verified) newView() *registry.View {
 		if p == nil {
 			continue
 		}
-		into.Head, into.List = p.head, v.hold(p)
+		into.Head = p.head
+		into.List = v.hold(p)
 		log := p.head.Log
 		into.Log = registry.LogInfo{Size: log.Size, Root: log.Root, HistoryFrom: issued} // sets have no history
 		if p.Equivocating {
@@ -157,7 +161,8 @@ func (v *Verified) Continues(n *national.Document) bool { return slices.Contains
 // CheckFollows checks that v may replace prev. Refusals: NotPinned (another federation or signer, or an older national list) and
 // Rollback.
 func (v *Verified) CheckFollows(prev *Verified) error {
-	now, before := &v.manifest, &prev.manifest
+	now := &v.manifest
+	before := &prev.manifest
 	if now.Signer != before.Signer || !v.Continues(prev.national) {
 		return trust.Refuse(trust.NotPinned, "offline pack: want one from %s that continues national list %d", before.Signer, prev.national.Sequence)
 	}
@@ -168,7 +173,8 @@ func (v *Verified) CheckFollows(prev *Verified) error {
 		if entry, _ := v.national.Province(code); prev.held[code] == nil || entry.InCompromisedEpoch() { // Verify accepts only the pinned head
 			continue
 		}
-		h, old := p.head, prev.held[code].head
+		h := p.head
+		old := prev.held[code].head
 		if h.Epoch == old.Epoch && h.Sequence < old.Sequence {
 			return trust.Refuse(trust.Rollback, "offline pack: head %d of %s after head %d", h.Sequence, code, old.Sequence)
 		}

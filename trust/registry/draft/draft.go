@@ -77,7 +77,8 @@ func merge(before, d *national.Document, copies []*dsse.Envelope) *Draft {
 	if d.CheckContinues(before) != nil {
 		return nil
 	}
-	merged, e := &Draft{Before: before}, dsse.New(national.PayloadType, copies[0].Payload)
+	merged := &Draft{Before: before}
+	e := dsse.New(national.PayloadType, copies[0].Payload)
 	message := dsse.PAE(e.PayloadType, e.Payload)
 	for _, k := range slices.Concat(before.Keys, d.Keys) {
 		id := k.Key.ID()
@@ -93,7 +94,8 @@ func merge(before, d *national.Document, copies []*dsse.Envelope) *Draft {
 			continue
 		}
 		s, _ := SignatureOf(copies[at], id)
-		merged.Signed, e.Signatures = append(merged.Signed, id), append(e.Signatures, s)
+		merged.Signed = append(merged.Signed, id)
+		e.Signatures = append(e.Signatures, s)
 	}
 	var err error
 	if merged.Document, err = read(e); err != nil || among(before.Keys, merged.Signed) == 0 {
@@ -132,7 +134,10 @@ func (d *Draft) Missing() int {
 // undated returns d with the number and dates of its predecessor.
 func (d *Draft) undated() *national.List {
 	l := d.List
-	l.Sequence, l.Previous, l.Issued, l.NextUpdate = d.Before.Sequence, d.Before.Previous, d.Before.Issued, d.Before.NextUpdate
+	l.Sequence = d.Before.Sequence
+	l.Previous = d.Before.Previous
+	l.Issued = d.Before.Issued
+	l.NextUpdate = d.Before.NextUpdate
 	return &l
 }
 
@@ -158,7 +163,11 @@ func (d *Draft) Stops() (members []trust.Province) {
 			p.RetiredHeadKeys = was.RetiredHeadKeys
 		}
 		if was.Status == national.Admitted && p.Status == national.Suspended && len(p.History) == len(was.History)+1 {
-			p.Status, p.Since, p.Reason, p.History, changed = was.Status, was.Since, was.Reason, was.History, true
+			p.Status = was.Status
+			p.Since = was.Since
+			p.Reason = was.Reason
+			p.History = was.History
+			changed = true
 		}
 		if changed {
 			members = append(members, p.Code)

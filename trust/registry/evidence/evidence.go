@@ -149,7 +149,8 @@ func (p *Proof) checkLists(n *national.Document) (why string, err error) {
 			return "", err
 		}
 	}
-	a, b := lists[0], lists[1]
+	a := lists[0]
+	b := lists[1]
 	if !a.Contradicts(b) && !b.Contradicts(a) {
 		return "", trust.Refuse(trust.Malformed, "national lists %d and %d do not contradict each other", a.Sequence, b.Sequence)
 	}

@@ -107,7 +107,8 @@ func codeOf(err error) trust.RefusalCode {
 func TestProofs(t *testing.T) {
 	w := newWorld()
 	stranger := must(sm2sig.Generate(nil))
-	a, forked := leaves(3, 'a'), append(leaves(2, 'a'), leaves(5, 'b')[2:]...)
+	a := leaves(3, 'a')
+	forked := append(leaves(2, 'a'), leaves(5, 'b')[2:]...)
 	first := w.head(1, a, nil, w.headKey)
 	proof := func(b []byte) evidence.Proof {
 		return evidence.Proof{Kind: evidence.Heads, Province: "310000", A: first, B: b}
@@ -117,7 +118,8 @@ func TestProofs(t *testing.T) {
 	rival.Operator = "y"
 	other := w.sign(&rival)
 	second := *w.list
-	second.Sequence, second.Previous = 2, w.doc.Digest
+	second.Sequence = 2
+	second.Previous = w.doc.Digest
 	secondRival := second
 	secondRival.Operator = "y"
 	for _, test := range []struct {

@@ -244,7 +244,8 @@ func FuzzRead(f *testing.F) {
 
 // An earlier result is reused only for the same head, while its key is listed, and against the same predecessor.
 func TestVerifyAgain(t *testing.T) {
-	d, e := must(head.Read(must(first().Sign(keys()[0])))), entry()
+	d := must(head.Read(must(first().Sign(keys()[0]))))
+	e := entry()
 	v := must(d.Verify(e, nil))
 	if again, err := d.Verify(entry(), v); again != v {
 		t.Errorf("Verify() again = %p, %v, want the earlier result", again, err)

@@ -35,7 +35,8 @@ func EncodeHeartbeats(issued trust.Time, all []HeartbeatTimes) (b []byte) {
 
 // readHeartbeats reverses EncodeHeartbeats. It accepts no other encoding, and only times after 1970.
 func (h *Head) readHeartbeats() (all []HeartbeatTimes, err error) {
-	rest, ok := h.Heartbeats, true
+	rest := h.Heartbeats
+	ok := true
 	next := func() trust.Time {
 		n, size := binary.Uvarint(rest)
 		if ok = ok && size > 0 && n <= uint64(h.Issued); !ok {

@@ -13,7 +13,8 @@ import (
 func TestHeartbeatsRoundTrip(t *testing.T) {
 	h := first()
 	few := []head.HeartbeatTimes{{First: h.Issued - 86400, Latest: h.Issued - 20}, {}, {First: h.Issued, Latest: h.Issued}}
-	got, want := head.EncodeHeartbeats(h.Issued, few), []byte{0x15, 0x80, 0xa3, 0x05, 0, 1, 0}
+	got := head.EncodeHeartbeats(h.Issued, few)
+	want := []byte{0x15, 0x80, 0xa3, 0x05, 0, 1, 0}
 	if !bytes.Equal(got, want) { // as on the format's page
 		t.Errorf("EncodeHeartbeats() = %x, want %x", got, want)
 	}

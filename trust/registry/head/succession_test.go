@@ -15,7 +15,11 @@ func next(h *head.Head) {
 }
 
 func to(epoch, sequence uint64, issued trust.Time) func(*head.Head) {
-	return func(h *head.Head) { h.Epoch, h.Sequence, h.Issued = epoch, sequence, issued }
+	return func(h *head.Head) {
+		h.Epoch = epoch
+		h.Sequence = sequence
+		h.Issued = issued
+	}
 }
 
 func pins(number uint64) func(*head.Head) {
@@ -81,7 +85,8 @@ func TestCheckFollows(t *testing.T) {
 // A new epoch recovers from a stolen key that jumped to the largest sequence.
 func TestNewEpoch(t *testing.T) {
 	e := entry()
-	e.Epoch, e.LogState = 2, &national.LogState{Size: 40, Root: trust.Digest{40}}
+	e.Epoch = 2
+	e.LogState = &national.LogState{Size: 40, Root: trust.Digest{40}}
 	jumped := changed(to(1, 1<<53-1, start), pins(9), logs(99))
 	for _, test := range []struct {
 		name string
@@ -111,7 +116,8 @@ func TestNewEpoch(t *testing.T) {
 func TestJoinerCountsFromTheFirstStatus(t *testing.T) {
 	e := entry()
 	e.History = []national.Period{{Status: national.Admitted, Since: e.Since}}
-	e.Status, e.Since = national.Suspended, start
+	e.Status = national.Suspended
+	e.Since = start
 	if err := changed(to(1, 10010, start)).CheckFollows(nil, e, start, national.DefaultPolicy()); err != nil {
 		t.Errorf("CheckFollows() of a suspended province's head = %v, want nil", err)
 	}
@@ -120,7 +126,8 @@ func TestJoinerCountsFromTheFirstStatus(t *testing.T) {
 func TestWithdrawnProvinceEndsWithItsLastHead(t *testing.T) {
 	last := changed()
 	e := entry()
-	e.Status, e.LastHead = national.Withdrawn, &national.HeadRef{Epoch: 1, Sequence: 100, Digest: last.Digest}
+	e.Status = national.Withdrawn
+	e.LastHead = &national.HeadRef{Epoch: 1, Sequence: 100, Digest: last.Digest}
 	for _, test := range []struct {
 		name string
 		d    *head.Document

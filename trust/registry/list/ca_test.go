@@ -12,7 +12,10 @@ import (
 
 func caAnchor(id string, certificate []byte) list.Anchor {
 	a := anchor(id, certificate)
-	a.Authority, a.Roles, a.CredentialTypes, a.Formats = "somebody", []list.Role{list.RoleCA}, nil, nil
+	a.Authority = "somebody"
+	a.Roles = []list.Role{list.RoleCA}
+	a.CredentialTypes = nil
+	a.Formats = nil
 	a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	return a
 }
@@ -20,13 +23,16 @@ func caAnchor(id string, certificate []byte) list.Anchor {
 func TestRoleCAGrantsNothing(t *testing.T) {
 	l := list1()
 	for name, change := range map[string]func(*list.Anchor){
-		"subject":      func(a *list.Anchor) { a.Subjects = []string{"91310000XX"} },
-		"type":         func(a *list.Anchor) { a.CredentialTypes = []string{"seal"} },
-		"format":       func(a *list.Anchor) { a.Formats = []string{"OFD"} },
-		"status key":   func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: key(23).Public()}} },
-		"operator":     func(a *list.Anchor) { a.StatusSigner = list.SignerOperator },
-		"coverage":     func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: start} },
-		"compromise":   func(a *list.Anchor) { a.CompromisedSince, a.LastTrustedIndex = start, new(uint64(0)) },
+		"subject":    func(a *list.Anchor) { a.Subjects = []string{"91310000XX"} },
+		"type":       func(a *list.Anchor) { a.CredentialTypes = []string{"seal"} },
+		"format":     func(a *list.Anchor) { a.Formats = []string{"OFD"} },
+		"status key": func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: key(23).Public()}} },
+		"operator":   func(a *list.Anchor) { a.StatusSigner = list.SignerOperator },
+		"coverage":   func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: start} },
+		"compromise": func(a *list.Anchor) {
+			a.CompromisedSince = start
+			a.LastTrustedIndex = new(uint64(0))
+		},
 		"another role": func(a *list.Anchor) { a.Roles = []list.Role{list.RoleCA, list.RoleIssuer} },
 	} {
 		l.Anchors[0] = caAnchor("ca", pkiOnce().ca)
@@ -67,8 +73,10 @@ func TestToMendOmitsWithdrawnAnchorsAndIsCached(t *testing.T) {
 	l.Anchors = l.Anchors[1:] // without their CA
 	a := &l.Anchors[0]
 	a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
-	a.Status, a.Since = list.Withdrawn, start
-	held, n := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).Indexed(), &national.Document{}
+	a.Status = list.Withdrawn
+	a.Since = start
+	held := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).Indexed()
+	n := &national.Document{}
 	got := held.NeedCorrection(n, start)
 	if len(got) != 1 || got[0].ID != l.Anchors[1].ID {
 		t.Fatalf("NeedCorrection() = %+v, want only anchor %s", got, l.Anchors[1].ID)

@@ -42,7 +42,8 @@ func (l *List) check() error {
 	if len(l.Anchors) > MaxAnchors {
 		return trust.BadField("anchors", "%d, want at most %d", len(l.Anchors), MaxAnchors)
 	}
-	keys, crls := make(map[trust.KeyID]string), map[string]bool{}
+	keys := make(map[trust.KeyID]string)
+	crls := map[string]bool{}
 	if err := checkStatusKeys("operatorStatusKeys", l.OperatorStatusKeys, keys); err != nil {
 		return err
 	}

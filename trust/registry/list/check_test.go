@@ -18,21 +18,36 @@ func TestListsThatArePermitted(t *testing.T) {
 		change func(*list.List)
 	}{
 		{"as it is", func(*list.List) {}},
-		{"empty", func(l *list.List) { l.Anchors, l.OperatorStatusKeys, l.SupplyPoints, l.Peers = nil, nil, nil, nil }},
-		{"subject keys", func(l *list.List) {
-			l.SubjectKeyDigest, l.EarlierSubjectKeys = trust.Digest{3}, []trust.Digest{{1}, {2}}
+		{"empty", func(l *list.List) {
+			l.Anchors = nil
+			l.OperatorStatusKeys = nil
+			l.SupplyPoints = nil
+			l.Peers = nil
 		}},
-		{"number skipped", func(l *list.List) { l.Number, l.Previous = 9, trust.Digest{1} }},
+		{"subject keys", func(l *list.List) {
+			l.SubjectKeyDigest = trust.Digest{3}
+			l.EarlierSubjectKeys = []trust.Digest{{1}, {2}}
+		}},
+		{"number skipped", func(l *list.List) {
+			l.Number = 9
+			l.Previous = trust.Digest{1}
+		}},
 		{"certificate that cannot be read", func(l *list.List) { l.Anchors[0].Certificate = []byte{1, 2} }},
 		{"no certificate", func(l *list.List) { l.Anchors[0].Certificate = nil }},
 		{"withdrawn and compromised", func(l *list.List) {
 			a := &l.Anchors[2]
 			a.History = []list.Period{{Status: list.Granted, Since: a.Since}}
-			a.Status, a.Since, a.Reason = list.Withdrawn, start, "key lost"
-			a.CompromisedSince, a.LastTrustedIndex = start-day, new(uint64(0))
+			a.Status = list.Withdrawn
+			a.Since = start
+			a.Reason = "key lost"
+			a.CompromisedSince = start - day
+			a.LastTrustedIndex = new(uint64(0))
 		}},
 		{"not covered", func(l *list.List) { l.Anchors[0].StatusCoverage = list.Coverage{Kind: list.CoverageNone} }},
-		{"grants nothing", func(l *list.List) { l.Anchors[0].CredentialTypes, l.Anchors[0].Formats = nil, nil }},
+		{"grants nothing", func(l *list.List) {
+			l.Anchors[0].CredentialTypes = nil
+			l.Anchors[0].Formats = nil
+		}},
 		{"begins later", func(l *list.List) { l.Anchors[0].Since = start + 90*day }},
 	} {
 		l := list1()
@@ -44,7 +59,10 @@ func TestListsThatArePermitted(t *testing.T) {
 }
 
 func TestListsThatAreRefused(t *testing.T) {
-	const malformed, contradiction = trust.Malformed, trust.Contradiction
+	const (
+		malformed     = trust.Malformed
+		contradiction = trust.Contradiction
+	)
 	for _, test := range []struct {
 		name   string
 		want   trust.RefusalCode
@@ -55,20 +73,26 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"no province", malformed, "province", func(l *list.List) { l.Province = "" }},
 		{"epoch 0", malformed, "epoch", func(l *list.List) { l.Epoch = 0 }},
 		{"version 0", malformed, "version", func(l *list.List) { l.Number = 0 }},
-		{"version above 2^53-1", malformed, "version", func(l *list.List) { l.Number, l.Previous = 1<<53, trust.Digest{1} }},
+		{"version above 2^53-1", malformed, "version", func(l *list.List) {
+			l.Number = 1 << 53
+			l.Previous = trust.Digest{1}
+		}},
 		{"first list with a previous", contradiction, "previous", func(l *list.List) { l.Previous = trust.Digest{1} }},
 		{"later list without one", contradiction, "previous", func(l *list.List) { l.Number = 2 }},
 		{"no issue time", malformed, "issued", func(l *list.List) { l.Issued = 0 }},
 		{"ends as it is issued", contradiction, "nextUpdate", func(l *list.List) { l.NextUpdate = l.Issued }},
 		{"earlier subject keys alone", contradiction, "earlierSubjectKeys", func(l *list.List) { l.EarlierSubjectKeys = []trust.Digest{{1}} }},
 		{"subject key twice", malformed, "earlierSubjectKeys", func(l *list.List) {
-			l.SubjectKeyDigest, l.EarlierSubjectKeys = trust.Digest{1}, []trust.Digest{{1}}
+			l.SubjectKeyDigest = trust.Digest{1}
+			l.EarlierSubjectKeys = []trust.Digest{{1}}
 		}},
 		{"earlier subject key twice", malformed, "earlierSubjectKeys", func(l *list.List) {
-			l.SubjectKeyDigest, l.EarlierSubjectKeys = trust.Digest{1}, []trust.Digest{{2}, {2}}
+			l.SubjectKeyDigest = trust.Digest{1}
+			l.EarlierSubjectKeys = []trust.Digest{{2}, {2}}
 		}},
 		{"earlier subject key that is none", malformed, "earlierSubjectKeys", func(l *list.List) {
-			l.SubjectKeyDigest, l.EarlierSubjectKeys = trust.Digest{1}, []trust.Digest{{}}
+			l.SubjectKeyDigest = trust.Digest{1}
+			l.EarlierSubjectKeys = []trust.Digest{{}}
 		}},
 		{"too many earlier subject keys", malformed, "earlierSubjectKeys", func(l *list.List) {
 			l.SubjectKeyDigest = trust.Digest{0xff}

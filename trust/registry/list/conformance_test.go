@@ -45,8 +45,11 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 			continue
 		}
 		tried++
-		l, e := list1(), entry()
-		l.Province, e.Code, e.Types = trust.Province(c.ProvinceCode), trust.Province(c.ProvinceCode), []string{"*"}
+		l := list1()
+		e := entry()
+		l.Province = trust.Province(c.ProvinceCode)
+		e.Code = trust.Province(c.ProvinceCode)
+		e.Types = []string{"*"}
 		l.Anchors = []list.Anchor{anchor("foreign", pkiOnce().stranger), anchor("genuine", read(c.File))}
 		e.Authorities = []string{l.Anchors[0].Authority}
 		got := list.Evaluate(signed(t, l, 0, 1), e, []*certs.Certificate{must(certs.Parse(read(c.ChainsTo)))})

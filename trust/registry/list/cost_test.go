@@ -32,7 +32,8 @@ func selfSigned(serial, n int, ca bool, crls ...string) *certs.Certificate {
 }
 
 func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
-	l, e := list1(), entry()
+	l := list1()
+	e := entry()
 	l.Anchors = nil
 	var roots []*certs.Certificate
 	for i := range 10 {
@@ -40,7 +41,8 @@ func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 		fill(i, &l.Anchors[i])
 		roots = append(roots, must(certs.Parse(l.Anchors[i].Certificate)))
 	}
-	d, c := signed(t, l, 0, 1), new(crowd)
+	d := signed(t, l, 0, 1)
+	c := new(crowd)
 	source := reading(d.Raw)
 	source.Cache = list.NewCache(1)
 	source.Keep = func(payload []byte) io.ReaderAt {
@@ -64,8 +66,11 @@ func TestCountCoversWhatASearchParses(t *testing.T) {
 	behindCollision := newCrowd(t, func(i int, a *list.Anchor) { a.Certificate = selfSigned(i, 16-min(i, 1), false).Raw })
 	behindCollision.List.Collide(0, list.ByKey(victim[:]))
 	asCAs := newCrowd(t, func(i int, a *list.Anchor) {
-		a.Certificate, a.Roles, a.StatusCoverage = selfSigned(i, 15, true).Raw, []list.Role{list.RoleCA}, list.Coverage{Kind: list.CoverageNone}
-		a.CredentialTypes, a.Formats = nil, nil
+		a.Certificate = selfSigned(i, 15, true).Raw
+		a.Roles = []list.Role{list.RoleCA}
+		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
+		a.CredentialTypes = nil
+		a.Formats = nil
 	})
 	for name, c := range map[string]*crowd{"behind a collision": behindCollision, "as CAs": asCAs} {
 		counted := c.CountCandidates(search, 128)
@@ -79,7 +84,10 @@ func TestCountCoversWhatASearchParses(t *testing.T) {
 // Anybody can make a certificate that names one of the addresses that all anchors of a CA share.
 func TestPartitionOfParsesTheAnchorsOnce(t *testing.T) {
 	both := sampleAddresses[:2]
-	c := newCrowd(t, func(i int, a *list.Anchor) { a.Certificate, a.CRLs = selfSigned(i, 15, false, both...).Raw, both })
+	c := newCrowd(t, func(i int, a *list.Anchor) {
+		a.Certificate = selfSigned(i, 15, false, both...).Raw
+		a.CRLs = both
+	})
 	stranger := selfSigned(20, 16, false, both[0])
 	c.CRLPartitionOf(stranger)
 	c.parsed = 0

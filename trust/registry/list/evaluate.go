@@ -76,7 +76,8 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 			between = append(between, c)
 		}
 	}
-	pool, seen := certs.NewPool(roots, between), deferrals{}
+	pool := certs.NewPool(roots, between)
+	seen := deferrals{}
 	if lazily {
 		seen = newWitnesses(parsed, roots, between, work)
 	}
@@ -91,7 +92,8 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 			e.refuse(a, parsed[i], refusal.Code, refusal.Detail)
 			continue
 		}
-		path, waits := []*certs.Certificate{parsed[i]}, seen.canWait(parsed[i])
+		path := []*certs.Certificate{parsed[i]}
+		waits := seen.canWait(parsed[i])
 		if !waits {
 			var err error
 			if path, err = pool.Path(parsed[i], certs.PathOptions{FirstIsCertificateIssuer: true}, work); err != nil {
@@ -104,7 +106,8 @@ func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate,
 			}
 		}
 		x := anchored(a, entry.Code, path)
-		x.unverified, e.Anchors = waits, append(e.Anchors, x)
+		x.unverified = waits
+		e.Anchors = append(e.Anchors, x)
 		seen.add(path)
 	}
 	e.buildPool()

@@ -55,20 +55,24 @@ func TestEvaluate(t *testing.T) {
 		{"ministry", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.OverClaim},
 			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "11100000000013338W" }},
 		{"authorities that the national list grants", []string{"ca", "ca.sub", "leaf"}, nil, func(l *list.List, e *national.Province) {
-			l.Anchors[0].Authority, l.Anchors[2].Authority = "11330000MB0000000A", "11100000000013338W"
+			l.Anchors[0].Authority = "11330000MB0000000A"
+			l.Anchors[2].Authority = "11100000000013338W"
 			e.Authorities = []string{"11330000*", "11100000000013338W"}
 		}},
 		{"maker of seals from another province", []string{"ca", "ca.sub", "leaf"}, nil, func(l *list.List, _ *national.Province) {
-			l.Anchors[2].Authority, l.Anchors[2].Roles = "911101080000000000", []list.Role{list.RoleSealMaker}
+			l.Anchors[2].Authority = "911101080000000000"
+			l.Anchors[2].Roles = []list.Role{list.RoleSealMaker}
 		}},
 		{"region of another province as the authority", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.OverClaim},
 			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "330100" }},
 		{"authority of no province", []string{"ca", "ca.sub", "leaf"}, nil,
 			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "police" }},
 	} {
-		l, e := list1(), entry()
+		l := list1()
+		e := entry()
 		test.change(l, e)
-		d, roots := signed(t, l, 0, 1), []*certs.Certificate{root()}
+		d := signed(t, l, 0, 1)
+		roots := []*certs.Certificate{root()}
 		got := list.Evaluate(d, e, roots)
 		sameAs(t, test.name, d, e, roots, got)
 		refused := map[string]trust.RefusalCode{}
@@ -109,9 +113,11 @@ func TestPathLength(t *testing.T) {
 	narrow := must(certs.Issue(rand.Reader, template, key(15).Public(), root(), key(10)))
 	wide := must(certs.Parse(narrow))
 	wide.PathLen = -1 // lets certs issue a CA below one that allows none
-	template.CommonName, template.PathLen = "CA too deep", -1
+	template.CommonName = "CA too deep"
+	template.PathLen = -1
 	deep := must(certs.Issue(rand.Reader, template, key(16).Public(), wide, key(15)))
-	template.CommonName, template.CA = "entity", false
+	template.CommonName = "entity"
+	template.CA = false
 	under := must(certs.Issue(rand.Reader, template, key(17).Public(), must(certs.Parse(narrow)), key(15)))
 	tooDeep := must(certs.Issue(rand.Reader, template, key(18).Public(), must(certs.Parse(deep)), key(16)))
 	l := list1()
@@ -134,7 +140,8 @@ func TestPathLength(t *testing.T) {
 func TestSpeaksFor(t *testing.T) {
 	x := pkiOnce()
 	issue := func(t certs.Template, n int) *certs.Certificate {
-		t.NotBefore, t.NotAfter = start, start+day
+		t.NotBefore = start
+		t.NotAfter = start + day
 		return must(certs.Parse(must(certs.Issue(rand.Reader, t, key(n).Public(), must(certs.Parse(x.ca)), key(11)))))
 	}
 	listed := issue(certs.Template{CommonName: "listed", OrganizationCode: "11310000MB0000000B"}, 30)
@@ -145,7 +152,9 @@ func TestSpeaksFor(t *testing.T) {
 	l := list1()
 	l.Anchors[0].Subjects = []string{"11310000MB0000000B", named.SubjectDigest().String()}
 	e := list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
-	ca, sub, leaf := e.Anchors[0], e.Anchors[1], e.Anchors[2]
+	ca := e.Anchors[0]
+	sub := e.Anchors[1]
+	leaf := e.Anchors[2]
 	own := must(certs.Parse(x.leaf))
 	for _, test := range []struct {
 		name string
@@ -218,7 +227,8 @@ func TestStatusAt(t *testing.T) {
 
 func TestStatusSigners(t *testing.T) {
 	l := list1()
-	l.Anchors[0].Authority, l.Anchors[0].StatusSigner = "hospital", list.SignerOperator
+	l.Anchors[0].Authority = "hospital"
+	l.Anchors[0].StatusSigner = list.SignerOperator
 	self := l.Anchors[2].Authority
 	for _, test := range []struct {
 		name      string

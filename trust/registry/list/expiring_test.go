@@ -30,7 +30,8 @@ func TestExpiring(t *testing.T) {
 	for i := range l.Anchors {
 		a := &l.Anchors[i]
 		a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since})
-		a.Status, a.Since = list.Withdrawn, a.Since+1
+		a.Status = list.Withdrawn
+		a.Since = a.Since + 1
 	}
 	e = list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
 	if got := e.Indexed().Expiring(first + 1); len(got) != 0 {

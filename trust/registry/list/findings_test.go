@@ -75,7 +75,11 @@ func TestGrounds(t *testing.T) {
 		t.Error("InputDigest() is the same with other roots")
 	}
 	e := entry()
-	e.NameEN, e.Peers, e.Status, e.Epoch, e.HeadKeys = "x", nil, national.Suspended, 9, nil
+	e.NameEN = "x"
+	e.Peers = nil
+	e.Status = national.Suspended
+	e.Epoch = 9
+	e.HeadKeys = nil
 	if list.InputDigest(e, roots) != before {
 		t.Error("InputDigest() changed with what no finding rests on")
 	}
@@ -125,7 +129,8 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 			a := anchor(fmt.Sprintf("a%03d", i), make(i))
 			l.Anchors = append(l.Anchors, a)
 		}
-		d, roots := signed(t, l, 0, 1), []*certs.Certificate{root()}
+		d := signed(t, l, 0, 1)
+		roots := []*certs.Certificate{root()}
 		work := budget.New(list.EvaluateWork, nil)
 		list.EvaluateWithin(d, entry(), roots, work)
 		spent := list.EvaluateWork - work.Left()

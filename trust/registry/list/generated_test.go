@@ -44,7 +44,8 @@ func someOf[T any](s *sample, all ...T) []T {
 func (s *sample) issue(name string, ca bool, n int, by *issuer) *certs.Certificate {
 	t := certs.Template{CommonName: name, CA: ca, PathLen: oneOf(s, -1, -1, -1, 0), NotBefore: start - 100*day, NotAfter: start + oneOf[trust.Time](s, -50, 10, 20, 500)*day}
 	if !ca {
-		t.OrganizationCode, t.CRLs = oneOf(s, append(sampleCodes, "")...), someOf(s, sampleAddresses...)
+		t.OrganizationCode = oneOf(s, append(sampleCodes, "")...)
+		t.CRLs = someOf(s, sampleAddresses...)
 	}
 	t.Serial = []byte{byte(1 + s.IntN(40))}
 	var der []byte
@@ -88,16 +89,22 @@ func newSample(t testing.TB, seed uint64) *sample {
 
 func (s *sample) anchor(id string, c *certs.Certificate) list.Anchor {
 	a := anchor(id, oneOf(s, append(slices.Repeat([][]byte{c.Raw}, 20), []byte("no certificate"))...))
-	a.Name, a.Authority = oneOf(s, "office 1", "bureau"), oneOf(s, append(sampleCodes, sampleCodes[:3]...)...)
+	a.Name = oneOf(s, "office 1", "bureau")
+	a.Authority = oneOf(s, append(sampleCodes, sampleCodes[:3]...)...)
 	a.Roles = oneOf(s, a.Roles, a.Roles, []list.Role{list.RoleSealMaker}, []list.Role{list.RoleIssuer, list.RoleTimeStamp})
-	a.CredentialTypes, a.Formats = []string{oneOf(s, sampleTypes...)}, someOf(s, "HT1", "OFD")
-	a.Status, a.Since = oneOf(s, list.Granted, list.Granted, list.Withdrawn), start-oneOf[trust.Time](s, 50, 5)*day
+	a.CredentialTypes = []string{oneOf(s, sampleTypes...)}
+	a.Formats = someOf(s, "HT1", "OFD")
+	a.Status = oneOf(s, list.Granted, list.Granted, list.Withdrawn)
+	a.Since = start - oneOf[trust.Time](s, 50, 5)*day
 	if s.IntN(2) == 0 {
 		a.CRLs = someOf(s, sampleAddresses...)
 	}
 	switch none := (list.Coverage{Kind: list.CoverageNone}); {
 	case c.CA && s.IntN(3) == 0:
-		a.Roles, a.CredentialTypes, a.Formats, a.StatusCoverage = []list.Role{list.RoleCA}, nil, nil, none
+		a.Roles = []list.Role{list.RoleCA}
+		a.CredentialTypes = nil
+		a.Formats = nil
+		a.StatusCoverage = none
 	case c.CA || s.IntN(20) == 0:
 		a.Subjects = someOf(s, append(sampleCodes, c.SubjectDigest().String(), oneOf(s, s.certificates...).SubjectDigest().String())...)
 		a.Subjects = slices.Compact(a.Subjects)

@@ -32,7 +32,8 @@ func TestSurveyKeepsTheBudget(t *testing.T) {
 
 // Searches that find nothing, and counts, read only the index.
 func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
-	s, reads := newSample(t, 1), 0
+	s := newSample(t, 1)
+	reads := 0
 	f := list.Find(s.doc, s.entry, s.roots)
 	p := &registry.Province{List: list.NewIndexed(list.Source{Read: func() ([]byte, error) {
 		reads++
@@ -59,7 +60,8 @@ func TestSearchesLoadOnlyWhatTheyFind(t *testing.T) {
 // A list whose payload becomes unreadable yields no anchor any more, not even from the cache.
 func TestDamageAfterFirstUse(t *testing.T) {
 	s := newSample(t, 1)
-	f, source := list.Find(s.doc, s.entry, s.roots), reading(s.doc.Raw)
+	f := list.Find(s.doc, s.entry, s.roots)
+	source := reading(s.doc.Raw)
 	var kept []byte
 	source.Keep = func(payload []byte) io.ReaderAt {
 		kept = payload
@@ -93,7 +95,8 @@ func TestCacheKeepsBusyAnchors(t *testing.T) {
 // Findings without the index, as a new national list brings them, are complete with the earlier index.
 func TestFindingsWithoutIndex(t *testing.T) {
 	s := newSample(t, 1)
-	earlier, want := list.Find(s.doc, s.entry, s.roots), list.Find(s.doc, s.entry, s.roots[1:])
+	earlier := list.Find(s.doc, s.entry, s.roots)
+	want := list.Find(s.doc, s.entry, s.roots[1:])
 	short := want.WithoutIndex()
 	got := short.WithIndexOf(&earlier)
 	if !reflect.DeepEqual(got, want) || !reflect.DeepEqual(want.WithIndexOf(&earlier), want) || short.Check(&want) == nil {
@@ -108,7 +111,8 @@ func TestFindingsWithoutIndex(t *testing.T) {
 
 // No stored findings make a search panic.
 func FuzzFindings(f *testing.F) {
-	d, roots := signed(f, list1(), 0, 1), []*certs.Certificate{root()}
+	d := signed(f, list1(), 0, 1)
+	roots := []*certs.Certificate{root()}
 	good := list.FindLazily(d, entry(), roots)
 	f.Add(good.Outcomes)
 	f.Fuzz(func(_ *testing.T, outcomes []byte) {

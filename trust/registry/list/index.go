@@ -78,12 +78,15 @@ func readIndex(b []byte, n int) (x index, _ error) {
 	if n > MaxAnchors || len(b) < n*rowSize+4 {
 		return x, fmt.Errorf("an index of %d bytes for %d anchors", len(b), n)
 	}
-	x.rows, b = b[:n*rowSize], b[n*rowSize:]
-	size, b := uint64(order.Uint32(b)), b[4:]
+	x.rows = b[:n*rowSize]
+	b = b[n*rowSize:]
+	size := uint64(order.Uint32(b))
+	b = b[4:]
 	if size > uint64(len(b)) || (uint64(len(b))-size)%termSize != 0 {
 		return x, errors.New("the index is cut off")
 	}
-	x.rest, x.terms = b[:size], b[size:]
+	x.rest = b[:size]
+	x.terms = b[size:]
 	for i := range len(x.terms) / termSize {
 		if t := x.term(i); int(t&positionMask) >= n || (i > 0 && t <= x.term(i-1)) {
 			return x, fmt.Errorf("term %d of the index is out of range or out of order", i)

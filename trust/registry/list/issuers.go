@@ -22,9 +22,11 @@ func (h *Indexed) Issuers() []Issuer {
 		return nil
 	}
 	const kindShift = 64 - kindBits
-	all, kind := make([]Issuer, 0, len(t.Of)), ByAuthority("")>>kindShift
+	all := make([]Issuer, 0, len(t.Of))
+	kind := ByAuthority("") >> kindShift
 	for i := 0; i < len(t.terms)/termSize && t.term(i)>>kindShift <= kind; i++ {
-		term, at := t.term(i)&^positionMask, uint32(t.term(i)&positionMask)
+		term := t.term(i) &^ positionMask
+		at := uint32(t.term(i) & positionMask)
 		m := t.flags[at]
 		if term>>kindShift != kind || t.Of[at] < 0 || m&issuing == 0 || m&Watched == 0 {
 			continue
@@ -34,7 +36,8 @@ func (h *Indexed) Issuers() []Issuer {
 		}
 		is := &all[len(all)-1]
 		if end := min(t.row(at).notAfter, t.Chains[t.Of[at]].End); is.Anchors == 0 || end > is.Until {
-			is.Until, is.longest = end, at
+			is.Until = end
+			is.longest = at
 		}
 		is.Anchors++
 		is.Uncovered = is.Uncovered || m&Uncovered != 0

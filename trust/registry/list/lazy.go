@@ -18,7 +18,8 @@ func FindLazily(d *Document, entry *national.Province, roots []*certs.Certificat
 
 // Open returns d as an Indexed whose anchors are verified on first use (see FindLazily). It keeps d.Raw and nothing else of d.
 func Open(d *Document, entry *national.Province, roots []*certs.Certificate) *Indexed {
-	f, raw := FindLazily(d, entry, roots), d.Raw
+	f := FindLazily(d, entry, roots)
+	raw := d.Raw
 	return NewIndexed(Source{Read: func() ([]byte, error) { return raw, nil }}, d.Summary(), &f, roots)
 }
 

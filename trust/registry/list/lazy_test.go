@@ -22,10 +22,14 @@ import (
 // Every search of a stored or surveyed list finds what a walk over the evaluated list finds, also from several goroutines, and also
 // with room for one anchor.
 func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
-	unverified, forged, tiny := 0, 0, list.NewCache(1)
+	unverified := 0
+	forged := 0
+	tiny := list.NewCache(1)
 	for seed := range uint64(18) {
 		s := newSample(t, seed)
-		e, found, surveyed := list.Evaluate(s.doc, s.entry, s.roots), list.Find(s.doc, s.entry, s.roots), list.FindLazily(s.doc, s.entry, s.roots)
+		e := list.Evaluate(s.doc, s.entry, s.roots)
+		found := list.Find(s.doc, s.entry, s.roots)
+		surveyed := list.FindLazily(s.doc, s.entry, s.roots)
 		helds := map[string]*list.Indexed{"stored": s.hold(found, nil), "surveyed": s.hold(surveyed, nil)}
 		if seed < 2 {
 			helds["stored, room for one"] = s.hold(found, tiny)
@@ -43,7 +47,8 @@ func TestLazyListsAnswerLikeEvaluatedOnes(t *testing.T) {
 		if h := helds["stored, room for one"]; h != nil && h.Cached() > 1 {
 			t.Errorf("seed %d: %d anchors are in a cache for one", seed, h.Cached())
 		}
-		unverified, forged = unverified+helds["surveyed"].Unverified(), forged+int(found.Refused-surveyed.Refused)
+		unverified = unverified + helds["surveyed"].Unverified()
+		forged = forged + int(found.Refused-surveyed.Refused)
 	}
 	if unverified < 20 || forged == 0 {
 		t.Errorf("surveys left %d signatures open, %d of them bad; want 20, and some bad ones", unverified, forged)
@@ -94,7 +99,8 @@ func digests(all []*certs.Certificate) (short []string) {
 }
 
 func (c comparison) lists() {
-	h, n := c.p.List, &national.Document{}
+	h := c.p.List
+	n := &national.Document{}
 	c.same("the whole list", shown(h.Evaluated()), shown(c.e))
 	var cas []*certs.Certificate
 	for _, want := range c.e.Anchors {
@@ -154,14 +160,16 @@ func (c comparison) texts() {
 }
 
 func (c comparison) certificates() {
-	h, partitions := c.p.List, c.p.CRLPartitions()
+	h := c.p.List
+	partitions := c.p.CRLPartitions()
 	for _, x := range c.sample.certificates {
 		c.finds("Covering", h.Select(list.Covering(x)...), func(a *list.Anchored) bool { return a.Covers(x) })
 		c.finds("BySerial or Below", h.Select(list.BySerial(x)).Or(h.Below(x.SameSerial)), func(a *list.Anchored) bool {
 			return slices.ContainsFunc(a.Path, x.SameSerial)
 		})
 		c.same("CAs by name", len(c.p.CAs(x.Subject())) > 0, slices.ContainsFunc(h.CAs(), func(ca *certs.Certificate) bool { return ca.Subject() == x.Subject() }))
-		got, want := c.p.CRLPartitionOf(x), c.partitionOf(partitions, x)
+		got := c.p.CRLPartitionOf(x)
+		want := c.partitionOf(partitions, x)
 		if (got == nil) != (want == nil) || (got != nil && (got.Point != want.Point || !slices.Equal(got.Series, want.Series))) {
 			c.t.Errorf("%s: CRLPartitionOf(%s) = %v, want %v", c.name, x.SerialText, got, want)
 		}

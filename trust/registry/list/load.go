@@ -69,7 +69,8 @@ func (f *Findings) open() (*table, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the findings: %w", err)
 	}
-	t.flags, t.slots = make([]Flags, len(t.Of)), make([]atomic.Pointer[item], len(t.Of))
+	t.flags = make([]Flags, len(t.Of))
+	t.slots = make([]atomic.Pointer[item], len(t.Of))
 	for at := range t.flags {
 		t.flags[at] = t.row(uint32(at)).flags
 		t.anyFlags |= t.flags[at]
@@ -103,7 +104,8 @@ func (h *Indexed) entry(t *table, at uint32) (*Anchor, error) {
 		return nil, err
 	}
 	r := t.row(at)
-	text, a := make([]byte, r.To-r.From), new(Anchor)
+	text := make([]byte, r.To-r.From)
+	a := new(Anchor)
 	if n, err := payload.ReadAt(text, int64(r.From)); n < len(text) {
 		return nil, fmt.Errorf("reading anchor %d: %w", at, err)
 	}
@@ -136,7 +138,8 @@ func (h *Indexed) authorities() *authorities {
 
 // authorities resolves the numbers of certificates. parse returns the certificate of an anchor.
 func (o *outcomes) authorities(roots []*certs.Certificate, parse func(at uint32) (*certs.Certificate, error)) (_ *authorities, err error) {
-	cas, known := new(authorities), map[uint32]*certs.Certificate{}
+	cas := new(authorities)
+	known := map[uint32]*certs.Certificate{}
 	resolve := func(numbers []uint32) (found []*certs.Certificate) {
 		for _, n := range numbers {
 			switch root := int64(n) - int64(len(o.Of)); {
@@ -144,7 +147,8 @@ func (o *outcomes) authorities(roots []*certs.Certificate, parse func(at uint32)
 			case root >= int64(len(roots)):
 				err = fmt.Errorf("a path refers to certificate %d, which does not exist", n)
 			case root >= 0:
-				known[n], cas.all = roots[root], append(cas.all, roots[root])
+				known[n] = roots[root]
+				cas.all = append(cas.all, roots[root])
 			default:
 				known[n], err = parse(n)
 				cas.all = append(cas.all, known[n])
@@ -194,7 +198,8 @@ func (h *Indexed) parse(at uint32) *item {
 
 // restore rebuilds the result of Evaluate for one anchor.
 func (h *Indexed) restore(at uint32, a *Anchor) *item {
-	t, cas := h.opened, h.authorities()
+	t := h.opened
+	cas := h.authorities()
 	c, unparsable := certs.Parse(a.Certificate)
 	refuse := func(code trust.RefusalCode, detail string) *item {
 		return &item{entry: a, refused: &RefusedAnchor{ID: a.ID, Code: code, Detail: detail, Certificate: c, Entry: a}}

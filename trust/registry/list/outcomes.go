@@ -60,13 +60,17 @@ func (a *Anchored) chain() []*certs.Certificate {
 
 // items returns the anchors in list order.
 func (e *Evaluated) items() []*item {
-	all, counting, others := make([]*item, len(e.List.Anchors)), e.Anchors, e.Refused
+	all := make([]*item, len(e.List.Anchors))
+	counting := e.Anchors
+	others := e.Refused
 	for at := range all {
 		all[at] = &item{entry: &e.List.Anchors[at]}
 		if len(others) > 0 && others[0].Entry == all[at].entry {
-			all[at].refused, others = &others[0], others[1:]
+			all[at].refused = &others[0]
+			others = others[1:]
 		} else if len(counting) > 0 {
-			all[at].anchored, counting = counting[0], counting[1:]
+			all[at].anchored = counting[0]
+			counting = counting[1:]
 		}
 	}
 	return all
@@ -96,7 +100,9 @@ func (e *Evaluated) outcomes() (*outcomes, []*certs.Certificate) {
 			r.refuse(cmp.Or(x.refused, new(RefusedAnchor)))
 		}
 	}
-	r.Issuing, r.RefusedCAs, r.Names = distinct(r.Issuing), distinct(r.RefusedCAs), distinct(r.Names)
+	r.Issuing = distinct(r.Issuing)
+	r.RefusedCAs = distinct(r.RefusedCAs)
+	r.Names = distinct(r.Names)
 	slices.Sort(r.Names)
 	return &r.outcomes, parsed
 }
@@ -124,15 +130,18 @@ func (r *recorder) count(a *Anchored) {
 		r.Of = append(r.Of, unverified)
 		return
 	}
-	c, key := chain{End: math.MaxInt64}, []byte(nil)
+	c := chain{End: math.MaxInt64}
+	key := []byte(nil)
 	for _, ca := range a.chain() {
-		c.Certificates, c.End = append(c.Certificates, r.numbers[ca.Digest()]), min(c.End, ca.NotAfter)
+		c.Certificates = append(c.Certificates, r.numbers[ca.Digest()])
+		c.End = min(c.End, ca.NotAfter)
 		key = order.AppendUint32(key, r.numbers[ca.Digest()])
 	}
 	n, known := r.chains[string(key)]
 	if !known {
 		n = int32(len(r.Chains))
-		r.chains[string(key)], r.Chains = n, append(r.Chains, c)
+		r.chains[string(key)] = n
+		r.Chains = append(r.Chains, c)
 		for _, ca := range a.chain() {
 			r.Names = append(r.Names, ByName(ca.Subject()))
 		}
@@ -146,13 +155,15 @@ func (r *recorder) count(a *Anchored) {
 func (r *recorder) refuse(a *RefusedAnchor) {
 	detail := strings.ToValidUTF8(a.Detail[:min(len(a.Detail), maxDetail)], "")
 	if len(detail) > r.left {
-		detail, r.left = "", 0
+		detail = ""
+		r.left = 0
 	}
 	r.left -= len(detail)
 	r.Refused = append(r.Refused, refusedOutcome{Anchor: uint32(len(r.Of)), Code: a.Code, Detail: detail})
 	r.Of = append(r.Of, refused)
 	if c := a.Certificate; c != nil && c.CA {
-		r.RefusedCAs, r.Names = append(r.RefusedCAs, r.numbers[c.Digest()]), append(r.Names, ByName(c.Subject()))
+		r.RefusedCAs = append(r.RefusedCAs, r.numbers[c.Digest()])
+		r.Names = append(r.Names, ByName(c.Subject()))
 	}
 }
 

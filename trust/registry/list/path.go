@@ -24,7 +24,8 @@ func (e *Evaluated) buildPool() {
 func poolOf(roots []*certs.Certificate, chains [][]*certs.Certificate) *certs.Pool {
 	var cas []*certs.Certificate
 	var links []certs.Link
-	seen, renewals := make(map[trust.Digest]bool), make(map[trust.KeyID]int)
+	seen := make(map[trust.Digest]bool)
+	renewals := make(map[trust.KeyID]int)
 	for _, chain := range chains {
 		for i, c := range chain {
 			if seen[c.Digest()] {

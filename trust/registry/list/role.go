@@ -26,7 +26,8 @@ func (a *Anchored) CheckRoles() error {
 }
 
 func (a *Anchored) checkRole(role Role) error {
-	c, use := a.Certificate, certs.SignDocuments
+	c := a.Certificate
+	use := certs.SignDocuments
 	switch {
 	case role == RoleCA:
 		return nil

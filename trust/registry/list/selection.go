@@ -52,7 +52,9 @@ func (h *Indexed) HasFlagged(m Flags) bool {
 
 // Below returns the anchors that may have a CA in their path for which is holds. It loads the list's CAs.
 func (h *Indexed) Below(is func(*certs.Certificate) bool) Selection {
-	s, t, cas := Selection{of: h}, h.table(), h.authorities()
+	s := Selection{of: h}
+	t := h.table()
+	cas := h.authorities()
 	if t == nil || !slices.ContainsFunc(cas.all, is) {
 		return s
 	}
@@ -65,7 +67,8 @@ func (h *Indexed) Below(is func(*certs.Certificate) bool) Selection {
 }
 
 func (s Selection) keep(wanted func(t *table, at uint32) bool) Selection {
-	kept, t := Selection{of: s.of}, s.of.table()
+	kept := Selection{of: s.of}
+	t := s.of.table()
 	for _, at := range s.at {
 		if t != nil && wanted(t, at) {
 			kept.at = append(kept.at, at)
@@ -102,7 +105,9 @@ func (s Selection) Or(other Selection) Selection {
 // Count returns how many of the anchors count. It loads only those whose signature FindLazily has left open, and only until it has found more
 // than enough. It takes the remaining ones to count.
 func (s Selection) Count(enough int) int {
-	t, sure, open := s.of.table(), 0, 0
+	t := s.of.table()
+	sure := 0
+	open := 0
 	for _, at := range s.at {
 		switch {
 		case t == nil || t.Of[at] == refused:

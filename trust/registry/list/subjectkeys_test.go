@@ -27,22 +27,29 @@ func TestSubjectKeys(t *testing.T) {
 
 // A replaced subject key must stay in the list, because old events use it.
 func TestSubjectKeysAreKept(t *testing.T) {
-	one, two := trust.Digest{1}, trust.Digest{2}
+	one := trust.Digest{1}
+	two := trust.Digest{2}
 	for _, test := range []struct {
 		name   string
 		change func(*list.List)
 		want   trust.RefusalCode
 	}{
 		{"as it was", func(*list.List) {}, ""},
-		{"replaced", func(l *list.List) { l.SubjectKeyDigest, l.EarlierSubjectKeys = two, []trust.Digest{one} }, ""},
+		{"replaced", func(l *list.List) {
+			l.SubjectKeyDigest = two
+			l.EarlierSubjectKeys = []trust.Digest{one}
+		}, ""},
 		{"another", func(l *list.List) { l.SubjectKeyDigest = two }, trust.WrongSuccession},
 		{"gone", func(l *list.List) { l.SubjectKeyDigest = trust.Digest{} }, trust.WrongSuccession},
 	} {
-		first, next := list1(), list1()
-		first.SubjectKeyDigest, next.SubjectKeyDigest = one, one
+		first := list1()
+		next := list1()
+		first.SubjectKeyDigest = one
+		next.SubjectKeyDigest = one
 		test.change(next)
 		prev := signed(t, first, 0, 1)
-		next.Number, next.Previous = 2, prev.Digest
+		next.Number = 2
+		next.Previous = prev.Digest
 		if err := signed(t, next, 0, 1).CheckKeeps(prev); codeOf(err) != test.want {
 			t.Errorf("%s: CheckKeeps() = %v, want %q", test.name, err, test.want)
 		}

@@ -86,7 +86,8 @@ func (d *Document) CheckKeeps(prev *Document) error {
 
 // keeps allows corrections to the start and reason of the current status. Past statuses must not change.
 func (a *Anchor) keeps(old *Anchor) error {
-	was, now := old.periods(), a.periods()
+	was := old.periods()
+	now := a.periods()
 	last := len(was) - 1
 	switch {
 	case !bytes.Equal(a.Certificate, old.Certificate):

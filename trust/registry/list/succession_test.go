@@ -35,7 +35,8 @@ func TestCheckSigned(t *testing.T) {
 		{"another province's entry", signed(t, list1(), 0, 1), trust.ForeignProvince, func(e *national.Province) { e.Code = "330000" }},
 		{"a new epoch", signed(t, list1(), 0, 1), trust.WrongEpoch, func(e *national.Province) { e.Epoch = 2 }},
 		{"keys rotated since", signed(t, list1(), 0, 1), trust.ThresholdMissed, func(e *national.Province) {
-			e.ListKeys, e.ListThreshold = []national.Key{must(national.NewKey(key(7), national.RoleList, "310000"))}, 1
+			e.ListKeys = []national.Key{must(national.NewKey(key(7), national.RoleList, "310000"))}
+			e.ListThreshold = 1
 		}},
 	} {
 		e := entry()
@@ -66,13 +67,24 @@ func TestCheckFollows(t *testing.T) {
 		{"the next", two, one, ""},
 		{"no news", two, two, ""},
 		{"rollback", one, two, trust.Rollback},
-		{"skipped numbers", change(two, func(l *list.List) { l.Number, l.Previous = 9, trust.Digest{9} }), two, ""},
+		{"skipped numbers", change(two, func(l *list.List) {
+			l.Number = 9
+			l.Previous = trust.Digest{9}
+		}), two, ""},
 		{"wrong previous", change(two, func(l *list.List) { l.Previous[0] ^= 1 }), two, trust.WrongSuccession},
 		{"another list under the number", change(one, func(l *list.List) { l.Anchors = nil }), two, trust.Equivocation},
 		{"issued before", change(one, func(l *list.List) { l.Issued = start - 1 }), one, trust.Rollback},
 		{"issued in the same second", change(one, func(l *list.List) { l.Issued = start }), one, ""},
-		{"a new epoch starts over", change(two, func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }), two, ""},
-		{"an epoch below", two, change(one, func(l *list.List) { l.Epoch, l.Number, l.Previous = 2, 1, trust.Digest{} }), trust.Rollback},
+		{"a new epoch starts over", change(two, func(l *list.List) {
+			l.Epoch = 2
+			l.Number = 1
+			l.Previous = trust.Digest{}
+		}), two, ""},
+		{"an epoch below", two, change(one, func(l *list.List) {
+			l.Epoch = 2
+			l.Number = 1
+			l.Previous = trust.Digest{}
+		}), trust.Rollback},
 		{"after the largest number", two, change(one, func(l *list.List) { l.Number = 1<<53 - 1 }), trust.Rollback},
 		{"another province's", change(two, func(l *list.List) { l.Province = "330000" }), two, trust.ForeignProvince},
 		{"after an expired list, which still prevents a rollback", one, change(one, func(l *list.List) { l.NextUpdate = l.Issued + 1 }), trust.Rollback},
@@ -99,11 +111,13 @@ func TestCheckKeeps(t *testing.T) {
 	x := pkiOnce()
 	l := list1()
 	l.Anchors[1].StatusSigner = list.SignerOperator
-	l.Anchors[1].CompromisedSince, l.Anchors[1].LastTrustedIndex = start-day, new(uint64(4))
+	l.Anchors[1].CompromisedSince = start - day
+	l.Anchors[1].LastTrustedIndex = new(uint64(4))
 	prev := signed(t, l, 0, 1)
 	withdraw := func(a *list.Anchor) {
 		a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
-		a.Status, a.Since = list.Withdrawn, start
+		a.Status = list.Withdrawn
+		a.Since = start
 	}
 	for _, test := range []struct {
 		name   string
@@ -123,13 +137,15 @@ func TestCheckKeeps(t *testing.T) {
 		{"another authority", trust.WrongSuccession, func(l *list.List) { l.Anchors[0].Authority = "X" }},
 		{"status changed without a history", trust.WrongSuccession, func(l *list.List) { l.Anchors[0].Status = list.Withdrawn }},
 		{"compromise forgotten", trust.WrongSuccession, func(l *list.List) {
-			l.Anchors[1].CompromisedSince, l.Anchors[1].LastTrustedIndex = 0, nil
+			l.Anchors[1].CompromisedSince = 0
+			l.Anchors[1].LastTrustedIndex = nil
 		}},
 		{"status key vanishes", trust.WrongSuccession, func(l *list.List) { l.Anchors[2].StatusKeys = l.Anchors[2].StatusKeys[1:] }},
 		{"operator key vanishes", trust.WrongSuccession, func(l *list.List) { l.OperatorStatusKeys = nil }},
 		{"what the operator signed would be forgotten", trust.WrongSuccession, func(l *list.List) { l.Anchors[1].StatusSigner = list.SignerSelf }},
 		{"the authority keeps one anchor that the operator signs for", "", func(l *list.List) {
-			l.Anchors[1].StatusSigner, l.Anchors[0].StatusSigner = list.SignerSelf, list.SignerOperator
+			l.Anchors[1].StatusSigner = list.SignerSelf
+			l.Anchors[0].StatusSigner = list.SignerOperator
 		}},
 	} {
 		n := next(prev)

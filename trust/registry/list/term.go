@@ -90,7 +90,8 @@ func (a *Anchor) terms(c *certs.Certificate, coded map[string]bool) []Term {
 	for _, t := range a.CredentialTypes {
 		terms = append(terms, ByType(t))
 		if !coded[t] && a.HasRole(RoleIssuer) && a.AllowsFormat("HT1") {
-			coded[t], terms = true, append(terms, ByCodes(t))
+			coded[t] = true
+			terms = append(terms, ByCodes(t))
 		}
 	}
 	if c == nil {

@@ -74,13 +74,16 @@ func (c Catalogue) Resolve(text string) (string, error) {
 		return text, nil
 	}
 	var same, similar []string
-	code, key := "", nameKey(text)
+	code := ""
+	key := nameKey(text)
 	for _, t := range c {
-		zh, en := nameKey(t.NameZH), nameKey(t.NameEN)
+		zh := nameKey(t.NameZH)
+		en := nameKey(t.NameEN)
 		switch {
 		case key == "":
 		case zh == key || en == key:
-			code, same = t.Code, append(same, c.Label(t.Code))
+			code = t.Code
+			same = append(same, c.Label(t.Code))
 		case strings.Contains(zh, key) || strings.Contains(en, key):
 			similar = append(similar, c.Label(t.Code))
 		}
@@ -153,7 +156,8 @@ func (d *Document) NameCollision(code, name string) (other CredentialType, poses
 func (c Catalogue) indexNames() map[string]int {
 	positions := make(map[string]int, 2*len(c))
 	for at, t := range c {
-		positions[nameKey(t.NameZH)], positions[nameKey(t.NameEN)] = at, at
+		positions[nameKey(t.NameZH)] = at
+		positions[nameKey(t.NameEN)] = at
 	}
 	delete(positions, "")
 	return positions

@@ -84,7 +84,8 @@ func TestPreviewOfTheCatalogue(t *testing.T) {
 		t.Errorf("Dangers of an import = %s, want the sensitive type", text(got))
 	}
 	changed := with(slices.Clone(large.Catalogue[1:]))
-	changed.Catalogue[997].NameZH, changed.Catalogue[998].Sensitive = "居民身份证", false
+	changed.Catalogue[997].NameZH = "居民身份证"
+	changed.Catalogue[998].Sensitive = false
 	if got := national.Diff(&large.List, &changed.List); len(got) != 3 {
 		t.Errorf("Diff = %s, want three changes", text(got))
 	}

@@ -181,7 +181,8 @@ func (l *List) checkKeys() error {
 		return err
 	}
 	for i := range l.Provinces {
-		retired, at := l.Provinces[i].RetiredHeadKeys, l.Provinces[i].at()+".retiredHeadKeys"
+		retired := l.Provinces[i].RetiredHeadKeys
+		at := l.Provinces[i].at() + ".retiredHeadKeys"
 		if len(retired) > MaxRetiredKeys {
 			return trust.BadField(at, "%d keys, want 1 to %d", len(retired), MaxRetiredKeys)
 		}

@@ -24,7 +24,9 @@ func p(l *national.List, code trust.Province) *national.Province {
 
 func withdraw(e *national.Province, since trust.Time) {
 	e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since, Reason: e.Reason})
-	e.Status, e.Since, e.Reason = national.Withdrawn, since, "merged"
+	e.Status = national.Withdrawn
+	e.Since = since
+	e.Reason = "merged"
 	e.LastHead = &national.HeadRef{Epoch: e.Epoch, Sequence: 7, Digest: trust.Digest{1}}
 }
 
@@ -54,16 +56,20 @@ func TestListsThatArePermitted(t *testing.T) {
 		{"suspended", func(l *national.List) {
 			e := p(l, "310000")
 			e.History = []national.Period{{Status: national.Admitted, Since: e.Since}}
-			e.Status, e.Since, e.Reason = national.Suspended, start, "audit under way"
+			e.Status = national.Suspended
+			e.Since = start
+			e.Reason = "audit under way"
 		}},
 		{"withdrawn", func(l *national.List) { withdraw(p(l, "330000"), start) }},
 		{"a later epoch", func(l *national.List) {
 			e := p(l, "310000")
-			e.Epoch, e.LogState = 2, &national.LogState{Size: 9, Root: trust.Digest{9}}
+			e.Epoch = 2
+			e.LogState = &national.LogState{Size: 9, Root: trust.Digest{9}}
 		}},
 		{"a later epoch of an empty log", func(l *national.List) {
 			e := p(l, "310000")
-			e.Epoch, e.LogState = 2, &national.LogState{Root: sm3.Sum()}
+			e.Epoch = 2
+			e.LogState = &national.LogState{Root: sm3.Sum()}
 		}},
 		{"an API", api([][]byte{make([]byte, 4096)}, "https://10.31.0.1:8100", "http://[::1]:8100")},
 		{"a CA certificate", func(l *national.List) { p(l, "310000").CACertificate = make([]byte, 4096) }},
@@ -88,7 +94,10 @@ func TestListsThatArePermitted(t *testing.T) {
 }
 
 func TestListsThatAreRefused(t *testing.T) {
-	const malformed, contradiction = trust.Malformed, trust.Contradiction
+	const (
+		malformed     = trust.Malformed
+		contradiction = trust.Contradiction
+	)
 	for _, test := range []struct {
 		name   string
 		want   trust.RefusalCode
@@ -97,7 +106,10 @@ func TestListsThatAreRefused(t *testing.T) {
 	}{
 		{"unknown version", trust.UnsupportedVersion, "format version 2", func(l *national.List) { l.Version = 2 }},
 		{"sequence 0", malformed, "sequence", func(l *national.List) { l.Sequence = 0 }},
-		{"sequence above 2^53-1", malformed, "sequence", func(l *national.List) { l.Sequence, l.Previous = 1<<53, trust.Digest{1} }},
+		{"sequence above 2^53-1", malformed, "sequence", func(l *national.List) {
+			l.Sequence = 1 << 53
+			l.Previous = trust.Digest{1}
+		}},
 		{"first list with a previous", contradiction, "previous", func(l *national.List) { l.Previous = trust.Digest{1} }},
 		{"later list without one", contradiction, "previous", func(l *national.List) { l.Sequence = 2 }},
 		{"no issue time", malformed, "issued", func(l *national.List) { l.Issued = 0 }},
@@ -264,7 +276,8 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"large CA certificate", malformed, "caCertificate", func(l *national.List) { p(l, "310000").CACertificate = make([]byte, 4097) }},
 		{"CA certificate beside a CA key", contradiction, "caKey and caCertificate", func(l *national.List) {
 			e := p(l, "310000")
-			e.CACertificate, e.CAKey = []byte{1}, proved(99, national.RoleHead, "310000").Key
+			e.CACertificate = []byte{1}
+			e.CAKey = proved(99, national.RoleHead, "310000").Key
 		}},
 
 		{"policy without a format version", malformed, "policy.formatVersion", func(l *national.List) { l.Policy.FormatVersion = 0 }},

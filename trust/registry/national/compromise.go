@@ -21,7 +21,8 @@ func (p *Province) InCompromisedEpoch() bool {
 }
 
 func (p *Province) checkCompromise() error {
-	c, at := p.Compromised, p.at()+".compromised"
+	c := p.Compromised
+	at := p.at() + ".compromised"
 	switch {
 	case c == nil:
 		return nil
@@ -40,7 +41,8 @@ func (p *Province) checkCompromise() error {
 // which keeps the thief's leaves out, and must replace all list keys and head keys, because any of them may be the thief's. It must
 // not retire them either, or the thief's receipts would be confirmed.
 func (p *Province) checkCompromiseFollows(old *Province) error {
-	was, is := old.Compromised, p.Compromised
+	was := old.Compromised
+	is := p.Compromised
 	kept := func(stolen Key) bool {
 		return slices.ContainsFunc(slices.Concat(p.ListKeys, p.HeadKeys), func(k Key) bool { return k.Key.Equal(stolen.Key) }) ||
 			slices.ContainsFunc(p.RetiredHeadKeys, func(k RetiredKey) bool { return k.Key.Equal(stolen.Key) })

@@ -54,7 +54,8 @@ func (c *changes) add(lines ...phrase.Text) {
 
 // value reports a change if old and new print differently.
 func (c *changes) value(name string, old, new any) {
-	was, is := show(old), show(new)
+	was := show(old)
+	is := show(new)
 	switch {
 	case was == is:
 	case was == "":
@@ -95,7 +96,8 @@ func (c *changes) keys(name string, old, new []Key) {
 
 // clocks compares each clock under its name.
 func (c *changes) clocks(names [3]string, old, new *Clocks) {
-	old, new = cmp.Or(old, &Clocks{}), cmp.Or(new, &Clocks{})
+	old = cmp.Or(old, &Clocks{})
+	new = cmp.Or(new, &Clocks{})
 	c.value(names[0], old.HeadInterval, new.HeadInterval)
 	c.value(names[1], old.MaxHeadAge, new.MaxHeadAge)
 	c.value(names[2], old.Grace, new.Grace)

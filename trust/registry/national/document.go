@@ -57,7 +57,9 @@ func ReadTrusted(raw []byte) (*Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.Raw, d.Digest, d.envelope = bytes.Clone(raw), envelope.Digest(), envelope
+	d.Raw = bytes.Clone(raw)
+	d.Digest = envelope.Digest()
+	d.envelope = envelope
 	return d, nil
 }
 
@@ -70,7 +72,8 @@ func readPayload(payload []byte) (*Document, error) {
 	if err != nil {
 		return nil, checked(err, d)
 	}
-	d.Roots, d.revoked = roots, indexRevocations(d.RevokedCertificates)
+	d.Roots = roots
+	d.revoked = indexRevocations(d.RevokedCertificates)
 	d.typeNames = d.Catalogue.indexNames()
 	d.provinces = make(map[trust.Province]*Province, len(d.Provinces))
 	for i := range d.Provinces {

@@ -71,7 +71,8 @@ func province(code trust.Province, n int) national.Province {
 // list1 is a fresh valid list number 1: coordinator keys 0, 1, 2 with threshold 2; 310000, 330000 and 820000.
 func list1() *national.List {
 	at := province("820000", 30)
-	at.NameZH, at.NameEN = "澳门特别行政区", "Macao"
+	at.NameZH = "澳门特别行政区"
+	at.NameEN = "Macao"
 	return &national.List{
 		Version:    1,
 		Sequence:   1,

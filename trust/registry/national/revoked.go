@@ -97,7 +97,8 @@ func (l *List) checkRevoked() error {
 	if len(l.RevokedCertificates) > MaxRootCRLs {
 		return trust.BadField("revokedCertificates", "%d entries, want at most %d", len(l.RevokedCertificates), MaxRootCRLs)
 	}
-	total, seen := 0, map[trust.Digest]bool{}
+	total := 0
+	seen := map[trust.Digest]bool{}
 	for i, crl := range l.RevokedCertificates {
 		at := fmt.Sprintf("revokedCertificates[%d]", i)
 		total += len(crl.Entries)

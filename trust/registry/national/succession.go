@@ -100,7 +100,8 @@ func (d *Document) checkContent(prev *Document) error {
 
 // checkFollows verifies that an entry preserves its history.
 func (p *Province) checkFollows(old *Province) error {
-	was, now := old.periods(), p.periods()
+	was := old.periods()
+	now := p.periods()
 	switch {
 	case old.Status == Withdrawn && p.Status != Withdrawn:
 		return trust.Refuse(trust.WrongSuccession, "%s was withdrawn and is %s; a withdrawal is permanent", p.at(), p.Status)

@@ -37,7 +37,8 @@ func TestSuccession(t *testing.T) {
 	l := list1()
 	withdraw(p(l, "330000"), start-day)
 	e := p(l, "310000")
-	e.Epoch, e.LogState = 2, &national.LogState{Size: 5, Root: trust.Digest{5}}
+	e.Epoch = 2
+	e.LogState = &national.LogState{Size: 5, Root: trust.Digest{5}}
 	first := signed(t, l, 0, 1)
 	rotate := func(l *national.List) {
 		l.Keys = []national.Key{proved(5, national.RoleNational, ""), proved(6, national.RoleNational, "")}
@@ -45,7 +46,8 @@ func TestSuccession(t *testing.T) {
 	}
 	suspend := func(e *national.Province) {
 		e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since, Reason: e.Reason})
-		e.Status, e.Since = national.Suspended, start
+		e.Status = national.Suspended
+		e.Since = start
 	}
 	for _, test := range []struct {
 		name    string
@@ -78,11 +80,13 @@ func TestSuccession(t *testing.T) {
 			e := p(l, "310000")
 			suspend(e)
 			e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})
-			e.Status, e.Since = national.Admitted, start+1
+			e.Status = national.Admitted
+			e.Since = start + 1
 		}},
 		{"withdrawn", "", []int{0, 1}, func(l *national.List) { withdraw(p(l, "820000"), start+day) }},
 		{"suspended without a history", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
-			p(l, "310000").Status, p(l, "310000").Since = national.Suspended, start
+			p(l, "310000").Status = national.Suspended
+			p(l, "310000").Since = start
 		}},
 		{"since rewritten", trust.WrongSuccession, []int{0, 1}, func(l *national.List) { p(l, "310000").Since++ }},
 		{"reason rewritten", trust.WrongSuccession, []int{0, 1}, func(l *national.List) { p(l, "310000").Reason = "other" }},
@@ -99,16 +103,21 @@ func TestSuccession(t *testing.T) {
 		}},
 		{"epoch raised", "", []int{0, 1}, func(l *national.List) {
 			e := p(l, "310000")
-			e.Epoch, e.LogState = 3, &national.LogState{Size: 4, Root: trust.Digest{4}}
+			e.Epoch = 3
+			e.LogState = &national.LogState{Size: 4, Root: trust.Digest{4}}
 		}},
-		{"epoch falls", trust.Rollback, []int{0, 1}, func(l *national.List) { p(l, "310000").Epoch, p(l, "310000").LogState = 1, nil }},
+		{"epoch falls", trust.Rollback, []int{0, 1}, func(l *national.List) {
+			p(l, "310000").Epoch = 1
+			p(l, "310000").LogState = nil
+		}},
 		{"log state changes within an epoch", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
 			p(l, "310000").LogState = &national.LogState{Size: 4, Root: trust.Digest{4}}
 		}},
 		{"keys of a province rotated", "", []int{0, 1}, func(l *national.List) {
 			e := p(l, "310000")
 			e.HeadKeys = []national.Key{proved(70, national.RoleHead, "310000")}
-			e.ListKeys, e.ListThreshold = []national.Key{proved(71, national.RoleList, "310000")}, 1
+			e.ListKeys = []national.Key{proved(71, national.RoleList, "310000")}
+			e.ListThreshold = 1
 		}},
 	} {
 		n := next(first)
@@ -197,7 +206,8 @@ func TestExpiredListStillPreventsRollback(t *testing.T) {
 	l.NextUpdate = l.Issued + 1
 	first := signed(t, l, 0, 1)
 	n := next(first)
-	n.Issued, n.NextUpdate = start+400*day, start+401*day
+	n.Issued = start + 400*day
+	n.NextUpdate = start + 401*day
 	second := signed(t, n, 0, 1)
 	if err := second.CheckFollows(first); err != nil {
 		t.Errorf("CheckFollows(a list expired for a year) = %v, want nil", err)
@@ -231,13 +241,16 @@ func TestCompromise(t *testing.T) {
 	}
 	status := func(e *national.Province, s national.Status) {
 		e.History = append(e.History, national.Period{Status: e.Status, Since: e.Since})
-		e.Status, e.Since = s, e.Since+1
+		e.Status = s
+		e.Since = e.Since + 1
 	}
 	nextEpoch := func(e *national.Province) {
 		status(e, national.Admitted)
-		e.Epoch, e.LogState = 2, &pin(5).Log
+		e.Epoch = 2
+		e.LogState = &pin(5).Log
 		e.HeadKeys = []national.Key{proved(70, national.RoleHead, "310000")}
-		e.ListKeys, e.ListThreshold = []national.Key{proved(71, national.RoleList, "310000")}, 1
+		e.ListKeys = []national.Key{proved(71, national.RoleList, "310000")}
+		e.ListThreshold = 1
 	}
 	l := list1()
 	stolen := *p(l, "310000")

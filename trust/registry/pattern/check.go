@@ -66,7 +66,8 @@ func (p Pattern) Check(at string) error {
 	if err := cmp.Or(checkName(at+".name", p.Name), Grant{p.Start, p.Kind}.Check(at)); err != nil {
 		return err
 	}
-	shortest, longest := max(MinCode, len(p.Start)+len(p.End)+1), MaxCode
+	shortest := max(MinCode, len(p.Start)+len(p.End)+1)
+	longest := MaxCode
 	if p.Start == "" {
 		longest = MaxBare
 	}

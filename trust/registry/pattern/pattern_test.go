@@ -18,12 +18,18 @@ func TestCheck(t *testing.T) {
 		"a direction mark":    func(p *pattern.Pattern) { p.Name = "码\u202e" },
 		"no kind":             func(p *pattern.Pattern) { p.Kind = "" },
 		"no alphabet":         func(p *pattern.Pattern) { p.Alphabet = "[0-9]" },
-		"bare bytes":          func(p *pattern.Pattern) { p.Start, p.Alphabet = "", pattern.Bytes },
-		"nothing secret":      func(p *pattern.Pattern) { p.MinLength = len(p.Start) },
-		"no length":           func(p *pattern.Pattern) { p.MaxLength = p.MinLength - 1 },
-		"too long":            func(p *pattern.Pattern) { p.MaxLength = pattern.MaxCode + 1 },
-		"bare and long":       func(p *pattern.Pattern) { p.Start, p.MaxLength = "", pattern.MaxBare+1 },
-		"a blank end":         func(p *pattern.Pattern) { p.End = " " },
+		"bare bytes": func(p *pattern.Pattern) {
+			p.Start = ""
+			p.Alphabet = pattern.Bytes
+		},
+		"nothing secret": func(p *pattern.Pattern) { p.MinLength = len(p.Start) },
+		"no length":      func(p *pattern.Pattern) { p.MaxLength = p.MinLength - 1 },
+		"too long":       func(p *pattern.Pattern) { p.MaxLength = pattern.MaxCode + 1 },
+		"bare and long": func(p *pattern.Pattern) {
+			p.Start = ""
+			p.MaxLength = pattern.MaxBare + 1
+		},
+		"a blank end": func(p *pattern.Pattern) { p.End = " " },
 	} {
 		p := app
 		change(&p)

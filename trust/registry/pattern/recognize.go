@@ -48,7 +48,8 @@ func (r Recognition) Home(province trust.Province, id string) (home Candidate, o
 			if ok {
 				return Candidate{}, false
 			}
-			home, ok = c, true
+			home = c
+			ok = true
 		}
 	}
 	if province == "" && home.App == "" && !distinctive(home.Pattern.Start) {
@@ -136,7 +137,8 @@ func longestStart(all []claim, code string) (start string, claimed bool) {
 	for _, c := range all {
 		s := c.Pattern.Start
 		if (!claimed || len(s) > len(start)) && strings.HasPrefix(code, s) && (distinctive(s) || (!address && c.fits(code))) {
-			start, claimed = s, true
+			start = s
+			claimed = true
 		}
 	}
 	return start, claimed
@@ -144,7 +146,8 @@ func longestStart(all []claim, code string) (start string, claimed bool) {
 
 // runTogether reports whether an address or the start of a live code occurs where it does not belong, or whether code is one code twice.
 func runTogether(all []claim, code, start string) bool {
-	rest, half := fold(code), code[:len(code)/2]
+	rest := fold(code)
+	half := code[:len(code)/2]
 	switch {
 	case distinctive(start):
 		if rest = rest[len(start):]; strings.Contains(rest, "http://") || strings.Contains(rest, "https://") {

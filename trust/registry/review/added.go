@@ -29,7 +29,8 @@ func indexAnchors(anchors []list.Anchor) anchorIndex {
 	x := anchorIndex{map[string]*list.Anchor{}, map[string][]*list.Anchor{}, map[trust.KeyID]string{}}
 	for i := range anchors {
 		a := &anchors[i]
-		x.byID[a.ID], x.byAuthority[a.Authority] = a, append(x.byAuthority[a.Authority], a)
+		x.byID[a.ID] = a
+		x.byAuthority[a.Authority] = append(x.byAuthority[a.Authority], a)
 		if a.Status == list.Granted && a.CompromisedSince.IsZero() {
 			continue
 		}
@@ -76,7 +77,8 @@ func (d *Difference) compareSiblings(a *list.Anchor, siblings []*list.Anchor) {
 	}
 	d.note(riskFurtherCertificate, a.ID, phrase.New("is new"))
 	weaker := func(old *list.Anchor) bool {
-		was, is := old.StatusCoverage, a.StatusCoverage
+		was := old.StatusCoverage
+		is := a.StatusCoverage
 		return (was.Kind == list.CoverageLog && is.Kind != was.Kind) || weakerInterval(was, is)
 	}
 	if i := slices.IndexFunc(siblings, weaker); i >= 0 && a.HasRole(list.RoleIssuer) {

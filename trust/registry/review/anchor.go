@@ -77,7 +77,9 @@ func periodText(p list.Period) phrase.Text {
 
 // compareStanding notes every period of status, because one list may add several, and the record of a compromise.
 func (d *Difference) compareStanding(old, new *list.Anchor) {
-	id, was, is := new.ID, periodsOf(old), periodsOf(new)
+	id := new.ID
+	was := periodsOf(old)
+	is := periodsOf(new)
 	for i := range max(len(was), len(is)) {
 		switch {
 		case i >= len(is):

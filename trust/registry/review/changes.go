@@ -95,7 +95,8 @@ func (d *Difference) Lines() (lines []phrase.Text) {
 
 // Compare takes an empty old list for the time before the first one.
 func Compare(old, new *list.List) *Difference {
-	d, listed := &Difference{}, indexAnchors(old.Anchors)
+	d := &Difference{}
+	listed := indexAnchors(old.Anchors)
 	kept := map[string]bool{}
 	for i := range new.Anchors {
 		a := &new.Anchors[i]
@@ -116,7 +117,8 @@ func Compare(old, new *list.List) *Difference {
 	d.compareCounter(old, new)
 	d.compareOpened(old, new)
 	d.compareCodes(old.Codes, new.Codes)
-	was, is := old.ApprovalAbove, new.ApprovalAbove
+	was := old.ApprovalAbove
+	is := new.ApprovalAbove
 	if was != 0 && (is == 0 || is > was) {
 		d.note(riskOfficer, "", phrase.New("%s; the limit was %d", ApprovalRule(is), was))
 	} else if is != was {
@@ -151,9 +153,11 @@ func (d *Difference) compareComplete(old, new *list.List) {
 
 // compareKeys notes the keys of the province. Those of the first list replace none.
 func (d *Difference) compareKeys(old, new *list.List) {
-	operator, other := riskStatusSigner, riskKeys
+	operator := riskStatusSigner
+	other := riskKeys
 	if old.Number == 0 {
-		operator, other = routine, routine
+		operator = routine
+		other = routine
 	}
 	d.note(operator, "", phrase.SetChanges("operator status key", keyIDs(old.OperatorStatusKeys), keyIDs(new.OperatorStatusKeys))...)
 	d.note(other, "", phrase.SetChanges("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)

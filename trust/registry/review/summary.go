@@ -66,7 +66,8 @@ func groupBy[T any, K comparable](all []T, key func(T) K) (groups [][]T) {
 	for _, x := range all {
 		k := key(x)
 		if _, ok := at[k]; !ok {
-			at[k], groups = len(groups), append(groups, nil)
+			at[k] = len(groups)
+			groups = append(groups, nil)
 		}
 		groups[at[k]] = append(groups[at[k]], x)
 	}
@@ -145,9 +146,12 @@ func describeGroup(group []addition) []phrase.Text {
 	var ids []string
 	var starts, ends []trust.Time
 	var traits []phrase.Text
-	authorities, types := map[string]bool{}, map[string]bool{}
+	authorities := map[string]bool{}
+	types := map[string]bool{}
 	for _, a := range group {
-		ids, starts, authorities[a.Authority] = append(ids, a.ID), append(starts, periodsOf(a.Anchor)[0].Since), true
+		ids = append(ids, a.ID)
+		starts = append(starts, periodsOf(a.Anchor)[0].Since)
+		authorities[a.Authority] = true
 		for _, t := range a.CredentialTypes {
 			types[t] = true
 		}

@@ -146,7 +146,8 @@ func TestNoFieldChangesUnseen(t *testing.T) {
 
 func newAnchor(id string, authority int, c *certs.Certificate) list.Anchor {
 	a := trusttest.Anchor(id, trusttest.AuthorityCode("310000", authority), c)
-	a.CredentialTypes, a.StatusCoverage.Interval = []string{"t"}, 600
+	a.CredentialTypes = []string{"t"}
+	a.StatusCoverage.Interval = 600
 	return a
 }
 
@@ -157,7 +158,8 @@ func TestDangerousChanges(t *testing.T) {
 	for i := range 200 {
 		crowd = append(crowd, newAnchor(fmt.Sprint("n", i), 100+i, plain))
 	}
-	own, foreign := certificateFor(1, 4), certificateFor(2, 4)
+	own := certificateFor(1, 4)
+	foreign := certificateFor(2, 4)
 	edit := func(f func(*list.Anchor)) func(*list.List) { return func(l *list.List) { f(&l.Anchors[0]) } }
 	add := func(authority int, c *certs.Certificate, f func(*list.Anchor)) func(*list.List) {
 		return func(l *list.List) {
@@ -166,7 +168,11 @@ func TestDangerousChanges(t *testing.T) {
 		}
 	}
 	asItIs := func(*list.Anchor) {}
-	then := func(a *list.Anchor, s list.Status) { a.History, a.Status, a.Since = periodsOf(a), s, a.Since+1 }
+	then := func(a *list.Anchor, s list.Status) {
+		a.History = periodsOf(a)
+		a.Status = s
+		a.Since = a.Since + 1
+	}
 	for name, c := range map[string]struct {
 		change func(*list.List)
 		want   risk
@@ -206,13 +212,15 @@ func TestDangerousChanges(t *testing.T) {
 		next.Anchors = append(next.Anchors, crowd...)
 		c.change(next)
 		d := Compare(fullList(), next)
-		first, text := d.Summarize()[0], summaryText(d)
+		first := d.Summarize()[0]
+		text := summaryText(d)
 		if (c.want == routine && first.Dangerous > 0) || (c.want != routine && first.Heading.Format != riskHeadings[c.want].Format) || !strings.Contains(text, c.says) {
 			t.Errorf("%s: the summary is\n%swant risk %d first, and %q", name, text, c.want, c.says)
 		}
 	}
 
-	old, next := &list.List{Number: 1, Anchors: crowd}, &list.List{Anchors: slices.Clone(crowd)}
+	old := &list.List{Number: 1, Anchors: crowd}
+	next := &list.List{Anchors: slices.Clone(crowd)}
 	for i := range next.Anchors {
 		next.Anchors[i].StatusCoverage.Interval = 0
 	}

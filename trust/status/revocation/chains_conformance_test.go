@@ -211,7 +211,8 @@ func readLimbo(t *testing.T) (cases []*chainCase) {
 func TestConformanceChains(t *testing.T) {
 	documented := documentedRules(t)
 	for suite, cases := range map[string][]*chainCase{"PKITS": readPKITS(t), "x509-limbo": readLimbo(t)} {
-		agreed, by := 0, map[string]int{}
+		agreed := 0
+		by := map[string]int{}
 		for _, c := range cases {
 			err := c.answer()
 			if (err == nil) == c.valid {

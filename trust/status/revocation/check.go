@@ -51,7 +51,8 @@ func Check(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, autho
 
 // check completes in and returns it. The authority statuslog.CRLAuthority is the province itself.
 func (in *CheckedCRL) check(n *national.Document, authority string, log Log, now trust.Time, skew time.Duration) (*CheckedCRL, error) {
-	crl, anchors := in.CRL, in.anchors
+	crl := in.CRL
+	anchors := in.anchors
 	if limit := now.Add(skew); crl.ThisUpdate > limit {
 		return nil, trust.Refuse(trust.FromFuture, "CRL: thisUpdate %s is later than %s, want at most %s ahead", crl.ThisUpdate, now, skew)
 	}
@@ -78,7 +79,9 @@ func (in *CheckedCRL) check(n *national.Document, authority string, log Log, now
 	if in.partition != nil {
 		in.series = statuslog.CRLPartitionSubject(ca, in.partition.Point)
 	}
-	in.CA, in.tag, in.at = ca, tagOf(in.series), now.Add(skew)
+	in.CA = ca
+	in.tag = tagOf(in.series)
+	in.at = now.Add(skew)
 	if err := in.findClosing(log); err != nil {
 		return nil, err
 	}
@@ -99,7 +102,8 @@ func (in *CheckedCRL) findClosing(log Log) error {
 	own := in.Event()
 	last, err := lastCRL(log, own.Subject)
 	if last != nil {
-		err, in.Again = statuslog.CheckCRLFollows(last, &own), last.Reason == own.Reason
+		err = statuslog.CheckCRLFollows(last, &own)
+		in.Again = last.Reason == own.Reason
 	}
 	if err != nil {
 		return err
@@ -125,7 +129,8 @@ func (in *CheckedCRL) note(log Log, s trust.Subject, since trust.Time) error {
 	last, err := lastCRL(log, s)
 	if err == nil && (last == nil || last.Effective < since) {
 		e := in.Event()
-		e.Subject, e.SourceCode = s, ""
+		e.Subject = s
+		e.SourceCode = ""
 		in.closing = slices.Insert(in.closing, 0, e)
 	}
 	return err
@@ -138,7 +143,9 @@ func (in *CheckedCRL) Done() bool { return len(in.closing) == 0 && !in.CRL.Delta
 // checkCAName rejects a CA if another key has its name closer to the root. A certificate's subject in the log names its certificate issuer but not
 // that CA's key, so the owner of a subordinate CA could otherwise create a CA of the same name and revoke the certificates of the real CA.
 func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
-	own, other := math.MaxInt, math.MaxInt // least number of CAs with other names above the key
+	// least number of CAs with other names above the key
+	own := math.MaxInt
+	other := math.MaxInt
 	for _, a := range anchors {
 		above := 0
 		for _, c := range slices.Backward(a.Path) {
@@ -170,7 +177,8 @@ func checkCAStatus(crl *certs.CRL, state statuslog.State) error {
 // signer finds the CA certificate that signed crl and was in force then. It searches the paths of the authority's anchors and their
 // renewals.
 func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, authority string) (*certs.Certificate, error) {
-	known, why := false, error(nil)
+	known := false
+	why := error(nil)
 	tried := map[trust.Digest]bool{}
 	for _, a := range anchors {
 		if a.Authority != authority && authority != statuslog.CRLAuthority {
@@ -215,7 +223,10 @@ func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, auth
 
 // Event returns the event that records the import.
 func (in *CheckedCRL) Event() statuslog.Event {
-	crl, number, subject, reason := in.CRL, in.CRL.Number, in.series, "SM3 "+in.CRL.Content().String()
+	crl := in.CRL
+	number := in.CRL.Number
+	subject := in.series
+	reason := "SM3 " + in.CRL.Content().String()
 	if crl.Delta {
 		subject = statuslog.DeltaSubject(in.series)
 	}

@@ -14,8 +14,16 @@ import (
 
 // The CA issues its CRLs at full hours, and they arrive in the order of the steps.
 func TestDeltasOnlyAdd(t *testing.T) {
-	const complete, delta, omitted = false, true, certs.Unspecified
-	const valid, held, revoked = statuslog.StatusValid, statuslog.StatusSuspended, statuslog.StatusRevoked
+	const (
+		complete = false
+		delta    = true
+		omitted  = certs.Unspecified
+	)
+	const (
+		valid   = statuslog.StatusValid
+		held    = statuslog.StatusSuspended
+		revoked = statuslog.StatusRevoked
+	)
 	type step struct {
 		delta  bool
 		hour   trust.Time
@@ -62,8 +70,10 @@ func TestDeltasOnlyAdd(t *testing.T) {
 
 func TestDeltasHaveTheirOwnOrder(t *testing.T) {
 	w := newWorld(t)
-	older, newer := w.template(now-2*hour), w.template(now-hour)
-	older.Base, newer.Base = big.NewInt(1), big.NewInt(1)
+	older := w.template(now - 2*hour)
+	newer := w.template(now - hour)
+	older.Base = big.NewInt(1)
+	newer.Base = big.NewInt(1)
 	events := w.take(w.make(newer), 1).Events
 	if len(events) != 1 || events[0].Subject != statuslog.DeltaSubject(statuslog.CRLSubject(w.ca, nil)) {
 		t.Errorf("events of a delta CRL = %+v, want one that does not count as a complete CRL", events)

@@ -16,7 +16,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-const first, second, mirror = "ldap://ca.example/cn=crl1,c=cn", "ldap://ca.example/cn=crl2,c=cn", "http://mirror.example/1.crl"
+const (
+	first  = "ldap://ca.example/cn=crl1,c=cn"
+	second = "ldap://ca.example/cn=crl2,c=cn"
+	mirror = "http://mirror.example/1.crl"
+)
 
 // listing returns a province with an anchor of the police and one of another authority. Their certificates name first and second.
 func (w *world) listing(ofPolice, ofOther []string) *registry.Province {
@@ -125,8 +129,10 @@ func TestHoldsOfPartitions(t *testing.T) {
 // The CRLs of the national roots all have the number 0.
 func TestNumberStaysZero(t *testing.T) {
 	w := newWorld(t)
-	older, newer := w.template(now-2*hour), w.template(now-hour)
-	older.Number, newer.Number = new(big.Int), new(big.Int)
+	older := w.template(now - 2*hour)
+	newer := w.template(now - hour)
+	older.Number = new(big.Int)
+	newer.Number = new(big.Int)
 	w.take(w.make(older), 10)
 	w.take(w.make(newer), 10)
 	if _, err := w.check(w.make(older)); err == nil {

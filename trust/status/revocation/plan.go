@@ -57,7 +57,8 @@ func (in *CheckedCRL) Plan(log Log, limit int) (*Plan, error) {
 		}
 	}
 	room := min(limit-len(p.Events), len(in.closing))
-	p.Events, p.Complete = append(p.Events, in.closing[:room]...), room == len(in.closing)
+	p.Events = append(p.Events, in.closing[:room]...)
+	p.Complete = room == len(in.closing)
 	return p, nil
 }
 
@@ -182,7 +183,8 @@ func (in *CheckedCRL) compare(event statuslog.Event, entries []statuslog.Entry) 
 		}
 		return event, added
 	}
-	revokes, revoked := event.Status == statuslog.StatusRevoked, have.Status == statuslog.StatusRevoked
+	revokes := event.Status == statuslog.StatusRevoked
+	revoked := have.Status == statuslog.StatusRevoked
 	switch {
 	case revoked && !revokes:
 		return event, kept

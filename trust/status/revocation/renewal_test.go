@@ -16,7 +16,8 @@ import (
 // respelled renews the CA's certificate with the same key, and the same name in another string type and letter case.
 func (w *world) respelled() *certs.Certificate {
 	w.t.Helper()
-	printable, utf8 := []byte("\x13\x06CRL CA"), []byte("\x0c\x06crl ca")
+	printable := []byte("\x13\x06CRL CA")
+	utf8 := []byte("\x0c\x06crl ca")
 	if !bytes.Contains(w.ca.RawSubject, printable) {
 		w.t.Fatalf("the CA's name is % x, want a PrintableString in it", w.ca.RawSubject)
 	}
@@ -51,7 +52,8 @@ func TestTwoKeys(t *testing.T) {
 	second := *w
 	second.ca, second.key = newCA(t, "CRL CA")
 	w.anchors = append(w.anchors, &list.Anchored{Anchor: list.Anchor{Authority: police}, Path: []*certs.Certificate{second.ca}})
-	second.anchors, second.number = w.anchors, 100
+	second.anchors = w.anchors
+	second.number = 100
 	w.take(w.make(w.template(now-5*hour, entry(1, certs.CertificateHold, now-9*hour))), 100)
 	second.take(second.make(second.template(now-4*hour, entry(2, certs.CertificateHold, now-9*hour))), 100)
 	w.take(w.make(w.template(now-3*hour, entry(1, certs.CertificateHold, now-9*hour))), 100) // a lower number, of the other key
@@ -76,7 +78,8 @@ func TestRenewedCA(t *testing.T) {
 		}
 		return c
 	}
-	ended, current := renewed(now-100*hour, now-50*hour), renewed(now-60*hour, now+100*hour)
+	ended := renewed(now-100*hour, now-50*hour)
+	current := renewed(now-60*hour, now+100*hour)
 	anchor := func(ca *certs.Certificate) *list.Anchored {
 		return &list.Anchored{Anchor: list.Anchor{Authority: police}, Path: []*certs.Certificate{ca}}
 	}
@@ -102,7 +105,8 @@ func TestRevokedSigner(t *testing.T) {
 	ended := func(s statuslog.Status) {
 		w.log.append(statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: s, Effective: now - 2*hour})
 	}
-	before, after := w.make(w.template(now-3*hour)), w.make(w.template(now-hour))
+	before := w.make(w.template(now - 3*hour))
+	after := w.make(w.template(now - hour))
 	ended(statuslog.StatusSuperseded)
 	if _, err := w.check(before); err != nil {
 		t.Errorf("made before the certificate was superseded: Check = %v, want it taken", err)
@@ -134,7 +138,8 @@ func TestAuthorityCannotBlockTheImportsOfAnother(t *testing.T) {
 
 // The owner of a subordinate CA creates a CA with the name of another authority's CA. Its CRL would name the same certificates.
 func TestNamesakeOfAHigherCA(t *testing.T) {
-	w, namesake := newWorld(t), newWorld(t)
+	w := newWorld(t)
+	namesake := newWorld(t)
 	between, _ := newCA(t, "Subordinate CA")
 	w.anchors[0].Path = []*certs.Certificate{namesake.ca, between, w.ca}
 	forged := namesake.make(namesake.template(now, entry(1, certs.KeyCompromise, now-hour)))

@@ -146,7 +146,10 @@ func (w *world) take(c *certs.CRL, page int) (total revocation.Plan) {
 			w.t.Fatalf("plan of %d events, want at most %d", len(p.Events), page)
 		}
 		w.log.append(p.Events...)
-		total.New, total.Changed, total.Lifted, total.Kept = total.New+p.New, total.Changed+p.Changed, total.Lifted+p.Lifted, p.Kept
+		total.New = total.New + p.New
+		total.Changed = total.Changed + p.Changed
+		total.Lifted = total.Lifted + p.Lifted
+		total.Kept = p.Kept
 		total.Events = append(total.Events, p.Events...)
 		if p.Complete {
 			return total
@@ -364,7 +367,8 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 			}
 			pages.take(c, 1+random.IntN(3))
 			for i := range held {
-				a, b := whole.status(i), pages.status(i)
+				a := whole.status(i)
+				b := pages.status(i)
 				if a.Status != b.Status || a.Since != b.Since {
 					t.Fatalf("seed %d, CRL %d, certificate %d: whole %s since %s, in pages %s since %s", seed, n, i, a.Status, a.Since, b.Status, b.Since)
 				}

@@ -39,10 +39,12 @@ var ErrTooMany = trust.Refuse(trust.TooLarge, "with lower versions and other nam
 // Refusals: ErrTooMany; Contradiction for an affirmation that would lift a status; those of log.
 func Expand(statements []Statement, log Log, now trust.Time) (events []statuslog.Event, warnings []string, _ error) {
 	x := expansion{log: log, now: now, highest: map[string]int{}, corrected: map[trust.Subject]bool{}}
-	versions, lower := make([]int, len(statements)), 0
+	versions := make([]int, len(statements))
+	lower := 0
 	for i := range statements {
 		s := &statements[i]
-		x.events, versions[i] = append(x.events, s.Event), Version(s.Name)
+		x.events = append(x.events, s.Event)
+		versions[i] = Version(s.Name)
 		lower += max(versions[i]-1, 0)
 		if s.Corrects != nil {
 			x.corrected[s.Subject] = true
@@ -101,7 +103,8 @@ func (x *expansion) add(e statuslog.Event) {
 	e.Kind = statuslog.KindCredential
 	switch i, taken := x.index[moment{e.Subject, e.Effective}]; {
 	case !taken:
-		x.index[moment{e.Subject, e.Effective}], x.events = len(x.events), append(x.events, e)
+		x.index[moment{e.Subject, e.Effective}] = len(x.events)
+		x.events = append(x.events, e)
 	case !x.events[i].Status.Final() && (e.Status.Final() || (x.events[i].Status == statuslog.StatusValid && adverse(e.Status))):
 		e.Corrects = x.events[i].Corrects
 		x.events[i] = e
@@ -216,13 +219,15 @@ func (x *expansion) local(s *Statement, version int, own statuslog.State) error 
 	if err != nil {
 		return err
 	}
-	e, reaches := statuslog.Event{Subject: subject, Status: s.Status, Effective: s.Effective, SourceCode: SourceCode(version)}, false
+	e := statuslog.Event{Subject: subject, Status: s.Status, Effective: s.Effective, SourceCode: SourceCode(version)}
+	reaches := false
 	if reaches, e.Corrects = AppliesToLocalName(s.Event, version, own, state); !reaches {
 		return nil
 	}
 	changes := s.Kind == statuslog.KindCredential
 	if changes {
-		e.Reason, e.Expires = s.Reason, s.Expires
+		e.Reason = s.Reason
+		e.Expires = s.Expires
 	}
 	switch {
 	case e.Corrects != nil:

@@ -71,10 +71,13 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	name, verb, _ := strings.Cut(text, "=")
 	name, local, _ := strings.Cut(name, "+")
 	s.Event = statuslog.Event{Kind: statuslog.KindCredential, Subject: subjectOf(name), Status: statuslog.StatusValid, Effective: now}
-	s.Name, s.Local = names[name], names[local]
-	s.Own, s.Linked = l.fold(statuslog.KindFile, subjectOf("F")), l.fold(statuslog.KindAffirmation, subjectOf("F")).Licence
+	s.Name = names[name]
+	s.Local = names[local]
+	s.Own = l.fold(statuslog.KindFile, subjectOf("F"))
+	s.Linked = l.fold(statuslog.KindAffirmation, subjectOf("F")).Licence
 	if name == "F" {
-		s.Kind, s.Name = statuslog.KindFile, ""
+		s.Kind = statuslog.KindFile
+		s.Name = ""
 	}
 	if strings.HasSuffix(verb, "late") {
 		s.Effective = now - 2
@@ -82,7 +85,8 @@ func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	switch verb {
 	case "late":
 	case "affirm":
-		s.Kind, s.Subject = statuslog.KindAffirmation, subjectOf("F")
+		s.Kind = statuslog.KindAffirmation
+		s.Subject = subjectOf("F")
 	case "issue":
 		s.Kind = statuslog.KindIssuance
 	case "correct", "correct-late":

@@ -165,7 +165,8 @@ func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
 	known := s.Authority == DisputeAuthority || s.Authority == CRLAuthority
 	for i := range l.Anchors {
 		if a := &l.Anchors[i]; a.Authority == s.Authority {
-			keys, known = append(keys, a.StatusKeys...), true
+			keys = append(keys, a.StatusKeys...)
+			known = true
 		}
 	}
 	if s.Operator {

@@ -186,39 +186,87 @@ func TestEventRules(t *testing.T) {
 		{"reason not UTF-8", func(_ *Batch, e *Event) { e.Reason = "\xff" }, trust.Malformed, "reason of event 1"},
 		{"source code of 64 bytes", func(_ *Batch, e *Event) { e.SourceCode = strings.Repeat("s", 64) }, "", ""},
 		{"source code of 65 bytes", func(_ *Batch, e *Event) { e.SourceCode = strings.Repeat("s", 65) }, trust.Malformed, "source code of event 1"},
-		{"valid with predecessor", func(_ *Batch, e *Event) { e.Status, e.Predecessor = StatusValid, link() }, "", ""},
+		{"valid with predecessor", func(_ *Batch, e *Event) {
+			e.Status = StatusValid
+			e.Predecessor = link()
+		}, "", ""},
 		{"revoked with predecessor", func(_ *Batch, e *Event) { e.Predecessor = link() }, trust.Malformed, "predecessor"},
-		{"superseded with successor", func(_ *Batch, e *Event) { e.Status, e.Successor = StatusSuperseded, link() }, "", ""},
+		{"superseded with successor", func(_ *Batch, e *Event) {
+			e.Status = StatusSuperseded
+			e.Successor = link()
+		}, "", ""},
 		{"transferred without successor yet", func(_ *Batch, e *Event) { e.Status = StatusTransferred }, "", ""},
-		{"valid with successor", func(_ *Batch, e *Event) { e.Status, e.Successor = StatusValid, link() }, trust.Malformed, "successor"},
+		{"valid with successor", func(_ *Batch, e *Event) {
+			e.Status = StatusValid
+			e.Successor = link()
+		}, trust.Malformed, "successor"},
 		{"revoked with successor", func(_ *Batch, e *Event) { e.Successor = link() }, trust.Malformed, "successor"},
-		{"successor in no province", func(_ *Batch, e *Event) { e.Status, e.Successor = StatusSuperseded, &Link{"33", subjectOf(8)} }, trust.Malformed, "link of event 1"},
-		{"successor without subject", func(_ *Batch, e *Event) { e.Status, e.Successor = StatusSuperseded, &Link{Province: "330000"} }, trust.Malformed, "link of event 1"},
-		{"its own successor", func(_ *Batch, e *Event) { e.Status, e.Successor = StatusSuperseded, &Link{"310000", e.Subject} }, trust.Malformed, "own subject"},
+		{"successor in no province", func(_ *Batch, e *Event) {
+			e.Status = StatusSuperseded
+			e.Successor = &Link{"33", subjectOf(8)}
+		}, trust.Malformed, "link of event 1"},
+		{"successor without subject", func(_ *Batch, e *Event) {
+			e.Status = StatusSuperseded
+			e.Successor = &Link{Province: "330000"}
+		}, trust.Malformed, "link of event 1"},
+		{"its own successor", func(_ *Batch, e *Event) {
+			e.Status = StatusSuperseded
+			e.Successor = &Link{"310000", e.Subject}
+		}, trust.Malformed, "own subject"},
 		{"corrects index 4096", func(_ *Batch, e *Event) { e.Corrects = &EventRef{0, MaxEvents} }, trust.Malformed, "corrects"},
 		{"corrects position 2^53", func(_ *Batch, e *Event) { e.Corrects = &EventRef{MaxNumber + 1, 0} }, trust.Malformed, "corrects"},
-		{"crl that is revoked", func(_ *Batch, e *Event) { e.Kind, e.Expires = KindCRL, monday }, trust.Malformed, "kind crl"},
-		{"crl without next update", func(_ *Batch, e *Event) { e.Kind, e.Status = KindCRL, StatusValid }, trust.Malformed, "next update"},
+		{"crl that is revoked", func(_ *Batch, e *Event) {
+			e.Kind = KindCRL
+			e.Expires = monday
+		}, trust.Malformed, "kind crl"},
+		{"crl without next update", func(_ *Batch, e *Event) {
+			e.Kind = KindCRL
+			e.Status = StatusValid
+		}, trust.Malformed, "next update"},
 		{"crl with a correction", func(_ *Batch, e *Event) {
-			e.Kind, e.Status, e.Expires, e.Corrects = KindCRL, StatusValid, monday, &EventRef{}
+			e.Kind = KindCRL
+			e.Status = StatusValid
+			e.Expires = monday
+			e.Corrects = &EventRef{}
 		}, trust.Malformed, "correction"},
 		{"crl number in hexadecimal", func(_ *Batch, e *Event) {
-			e.Kind, e.Status, e.Expires, e.SourceCode = KindCRL, StatusValid, monday, "0a"
+			e.Kind = KindCRL
+			e.Status = StatusValid
+			e.Expires = monday
+			e.SourceCode = "0a"
 		}, trust.Malformed, "decimal"},
-		{"issuance", func(_ *Batch, e *Event) { e.Kind, e.Status = KindIssuance, StatusValid }, "", ""},
+		{"issuance", func(_ *Batch, e *Event) {
+			e.Kind = KindIssuance
+			e.Status = StatusValid
+		}, "", ""},
 		{"affirmation that is revoked", func(_ *Batch, e *Event) { e.Kind = KindAffirmation }, trust.Malformed, "kind affirmation"},
-		{"file that expires", func(_ *Batch, e *Event) { e.Kind, e.Expires = KindFile, e.Effective+1 }, trust.Malformed, "kind file has expires"},
+		{"file that expires", func(_ *Batch, e *Event) {
+			e.Kind = KindFile
+			e.Expires = e.Effective + 1
+		}, trust.Malformed, "kind file has expires"},
 		{"issuance that is revoked", func(_ *Batch, e *Event) { e.Kind = KindIssuance }, trust.Malformed, "kind issuance"},
 		{"crl from an authority", func(b *Batch, e *Event) {
-			b.Operator, e.Kind, e.Status, e.Expires = true, KindCRL, StatusValid, monday+day
+			b.Operator = true
+			e.Kind = KindCRL
+			e.Status = StatusValid
+			e.Expires = monday + day
 		}, trust.Malformed, "only the import of a CRL"},
 		{"events from a CRL", func(b *Batch, e *Event) {
-			b.Authority, b.Operator, b.Events[0].Kind, b.Events[0].Expires, e.Kind = CRLAuthority, true, KindCRL, monday+day, KindCertificate
+			b.Authority = CRLAuthority
+			b.Operator = true
+			b.Events[0].Kind = KindCRL
+			b.Events[0].Expires = monday + day
+			e.Kind = KindCertificate
 		}, "", ""},
 		{"events from a CRL without the operator", func(b *Batch, e *Event) {
-			b.Authority, b.Events[0].Kind, e.Kind = CRLAuthority, KindCertificate, KindCertificate
+			b.Authority = CRLAuthority
+			b.Events[0].Kind = KindCertificate
+			e.Kind = KindCertificate
 		}, trust.Malformed, "the operator signs"},
-		{"a credential from a CRL", func(b *Batch, _ *Event) { b.Authority, b.Operator = CRLAuthority, true }, trust.Malformed, "only those"},
+		{"a credential from a CRL", func(b *Batch, _ *Event) {
+			b.Authority = CRLAuthority
+			b.Operator = true
+		}, trust.Malformed, "only those"},
 		{"one subject, one time, twice", func(b *Batch, e *Event) {
 			b.Events[0] = Event{Kind: e.Kind, Subject: e.Subject, Status: StatusValid, Effective: e.Effective}
 		}, trust.Contradiction, "events 0 and 1"},

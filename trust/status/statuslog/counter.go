@@ -79,7 +79,8 @@ type listedKey struct {
 // under the same list. Under a different list, pass nil and count from the first leaf.
 func CounterOf(s *list.Signers, last map[string]uint64) *Counter {
 	c := &Counter{province: s.Province, keys: map[signer]listedKey{}, operated: map[string]bool{}, last: map[string]uint64{}}
-	c.operated[DisputeAuthority], c.operated[CRLAuthority] = true, true
+	c.operated[DisputeAuthority] = true
+	c.operated[CRLAuthority] = true
 	maps.Copy(c.last, last)
 	for _, a := range s.Authorities {
 		c.operated[a.Code] = a.Operated
@@ -173,12 +174,14 @@ func (c *Counter) listed(m LeafMeta) (listedKey, Why) {
 	if !known {
 		return listedKey{}, UnknownAuthority
 	}
-	who, missing := signer{m.Authority, m.KeyID}, NoKey
+	who := signer{m.Authority, m.KeyID}
+	missing := NoKey
 	if m.Operator {
 		if !operated {
 			return listedKey{}, NotOperated
 		}
-		who, missing = signer{"", m.KeyID}, NoOperatorKey
+		who = signer{"", m.KeyID}
+		missing = NoOperatorKey
 	}
 	listed, ok := c.keys[who]
 	if !ok {

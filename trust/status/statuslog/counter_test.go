@@ -37,7 +37,10 @@ func counterList(own, renewed, operator, late *sm2sig.PublicKey) *list.List {
 }
 
 func TestCounterKeysAndSpans(t *testing.T) {
-	own, renewed, operator, late := newKey(t).Public(), newKey(t).Public(), newKey(t).Public(), newKey(t).Public()
+	own := newKey(t).Public()
+	renewed := newKey(t).Public()
+	operator := newKey(t).Public()
+	late := newKey(t).Public()
 	l := counterList(own, renewed, operator, late)
 	tests := []struct {
 		name     string
@@ -86,7 +89,8 @@ func TestCounterKeysAndSpans(t *testing.T) {
 }
 
 func TestCounterNumbers(t *testing.T) {
-	own, operator := newKey(t).Public(), newKey(t).Public()
+	own := newKey(t).Public()
+	operator := newKey(t).Public()
 	l := counterList(own, newKey(t).Public(), operator, newKey(t).Public())
 	stranger := newKey(t).Public()
 	leaf := func(position uint64, authority string, number uint64, key *sm2sig.PublicKey) LeafMeta {
@@ -134,7 +138,8 @@ func TestCounterNumbers(t *testing.T) {
 // TestClosingASpanUndoesAThief: a thief's batch with a huge number blocks the authority until the list closes the
 // span of the stolen key before it; counted anew, the authority's later batches are all there.
 func TestClosingASpanUndoesAThief(t *testing.T) {
-	stolen, fresh := newKey(t).Public(), newKey(t).Public()
+	stolen := newKey(t).Public()
+	fresh := newKey(t).Public()
 	l := &list.List{Province: "310000", Anchors: []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: stolen}, {Key: fresh, From: 5}}}}}
 	leaves := []LeafMeta{
 		{3, "310000", "A", 1, stolen.ID(), false},
@@ -164,7 +169,8 @@ func TestCounterKeepsNothingThatChanges(t *testing.T) {
 	l := &list.List{Province: "310000", Anchors: []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: key, Until: until(10)}}}}}
 	last := map[string]uint64{"A": 3}
 	c := CounterOf(l.Signers(), last)
-	last["A"], *l.Anchors[0].StatusKeys[0].Until = 0, 0
+	last["A"] = 0
+	*l.Anchors[0].StatusKeys[0].Until = 0
 	c.Last()["A"] = 0
 	if counts, why := c.Next(LeafMeta{5, "310000", "A", 3, key.ID(), false}); counts || why != NumberNotAbove {
 		t.Errorf("Next(3 after 3) = %v, %q, want %q", counts, why, NumberNotAbove)

@@ -41,6 +41,7 @@ func CheckCRLFollows(before, next *Event) error {
 
 // CompareCRLNumbers compares decimal CRL numbers. The empty string is the lowest.
 func CompareCRLNumbers(a, b string) int {
-	x, y := strings.TrimLeft(a, "0"), strings.TrimLeft(b, "0")
+	x := strings.TrimLeft(a, "0")
+	y := strings.TrimLeft(b, "0")
 	return cmp.Or(cmp.Compare(len(x), len(y)), cmp.Compare(x, y), cmp.Compare(min(len(a), 1), min(len(b), 1)))
 }

@@ -10,7 +10,8 @@ func TestCheckCRLFollows(t *testing.T) {
 	crl := func(number, content string, made trust.Time) *Event {
 		return &Event{Kind: KindCRL, Status: StatusValid, SourceCode: number, Reason: content, Effective: made, Expires: made + 30*day}
 	}
-	before, unnumbered := crl("9", "a", monday), crl("", "a", monday)
+	before := crl("9", "a", monday)
+	unnumbered := crl("", "a", monday)
 	for _, c := range []struct {
 		name         string
 		before, next *Event

@@ -60,15 +60,24 @@ func (c *cursor) argument(major byte, limit uint64) uint64 {
 	if b := c.input[c.at:]; len(b) > 0 {
 		switch info := b[0] ^ major; {
 		case info < 24:
-			n, size = uint64(info), 1
+			n = uint64(info)
+			size = 1
 		case info == 24 && len(b) >= 2:
-			n, least, size = uint64(b[1]), 24, 2
+			n = uint64(b[1])
+			least = 24
+			size = 2
 		case info == 25 && len(b) >= 3:
-			n, least, size = uint64(binary.BigEndian.Uint16(b[1:])), 1<<8, 3
+			n = uint64(binary.BigEndian.Uint16(b[1:]))
+			least = 1 << 8
+			size = 3
 		case info == 26 && len(b) >= 5:
-			n, least, size = uint64(binary.BigEndian.Uint32(b[1:])), 1<<16, 5
+			n = uint64(binary.BigEndian.Uint32(b[1:]))
+			least = 1 << 16
+			size = 5
 		case info == 27 && len(b) >= 9:
-			n, least, size = binary.BigEndian.Uint64(b[1:]), 1<<32, 9
+			n = binary.BigEndian.Uint64(b[1:])
+			least = 1 << 32
+			size = 9
 		}
 	}
 	if size == 0 || n < least || n > limit {

@@ -37,7 +37,8 @@ func (s Status) ofDispute() bool { return s == StatusDisputed || s == StatusSett
 
 // checkDispute keeps disputes and status changes apart. It validates the event with index i.
 func (b *Batch) checkDispute(i int) error {
-	e, disputes := &b.Events[i], b.Authority == DisputeAuthority
+	e := &b.Events[i]
+	disputes := b.Authority == DisputeAuthority
 	switch {
 	case e.Status.ofDispute() != (e.Kind == KindDispute):
 		return trust.Refuse(trust.Malformed, "status %d of event %d does not apply to kind %s", e.Status, i, e.Kind)

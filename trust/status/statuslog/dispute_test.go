@@ -25,8 +25,15 @@ func TestDisputeRules(t *testing.T) {
 	}{
 		{"by an authority", func(b *Batch, _ *Event) { b.Authority = "A" }, "only disputes"},
 		{"not by the operator", func(b *Batch, _ *Event) { b.Operator = false }, "only disputes"},
-		{"a revocation in the reserved name", func(_ *Batch, e *Event) { e.Kind, e.Status = KindCredential, StatusRevoked }, "only disputes"},
-		{"settled as a credential's status", func(b *Batch, e *Event) { b.Authority, e.Kind, e.Status = "A", KindCredential, StatusSettled }, "does not apply"},
+		{"a revocation in the reserved name", func(_ *Batch, e *Event) {
+			e.Kind = KindCredential
+			e.Status = StatusRevoked
+		}, "only disputes"},
+		{"settled as a credential's status", func(b *Batch, e *Event) {
+			b.Authority = "A"
+			e.Kind = KindCredential
+			e.Status = StatusSettled
+		}, "does not apply"},
 		{"a valid dispute", func(_ *Batch, e *Event) { e.Status = StatusValid }, "does not apply"},
 		{"with text", func(_ *Batch, e *Event) { e.Reason = "姓名有误" }, "optional field"},
 		{"with a correction", func(_ *Batch, e *Event) { e.Corrects = &EventRef{} }, "optional field"},

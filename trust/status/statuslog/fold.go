@@ -98,17 +98,24 @@ func Fold(entries []Entry, at trust.Time) State {
 	}
 	decided := standing
 	if final != nil {
-		decided, state.Final, state.Expires = final, true, final.Expires
+		decided = final
+		state.Final = true
+		state.Expires = final.Expires
 	}
 	if decided != nil {
-		state.Status, state.Since, state.Entry = decided.Status, decided.Effective, decided
+		state.Status = decided.Status
+		state.Since = decided.Effective
+		state.Entry = decided
 	}
 	if theft != nil && final.Status != StatusRevoked {
-		state.Status, state.Entry = StatusRevoked, theft
+		state.Status = StatusRevoked
+		state.Entry = theft
 	}
 	if state.Status == 0 || state.Status == StatusValid {
 		if void := unsettled(entries, decided, at); void != nil {
-			state.Status, state.Since, state.Entry = StatusInDoubt, void.Effective, void
+			state.Status = StatusInDoubt
+			state.Since = void.Effective
+			state.Entry = void
 		} else {
 			state.VoidEnd = voidEnd(entries, expiring, state.Expires, at)
 		}
@@ -120,9 +127,12 @@ func Fold(entries []Entry, at trust.Time) State {
 func (s State) At(at trust.Time) State {
 	switch {
 	case s.Status == StatusValid && !s.Expires.IsZero() && at > s.Expires:
-		s.Status, s.Since = StatusExpired, s.Expires+1
+		s.Status = StatusExpired
+		s.Since = s.Expires + 1
 	case s.VoidEnd != nil && at > s.VoidEnd.Expires:
-		s.Status, s.Since, s.Entry = StatusInDoubt, s.VoidEnd.Expires+1, s.VoidEnd
+		s.Status = StatusInDoubt
+		s.Since = s.VoidEnd.Expires + 1
+		s.Entry = s.VoidEnd
 	}
 	return s
 }
@@ -159,7 +169,8 @@ func voidEnd(entries []Entry, expiring *Entry, end, at trust.Time) (first *Entry
 		case expiring == nil && e.Kind == KindAffirmation: // a file that is not affirmed is not valid anyway
 		case expiring != nil && expiring.Settles(e):
 		case end.IsZero() || e.Expires < end:
-			first, end = e, e.Expires
+			first = e
+			end = e.Expires
 		}
 	}
 	return first

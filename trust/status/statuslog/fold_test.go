@@ -27,8 +27,14 @@ func story(events ...Event) []Entry {
 
 func TestFold(t *testing.T) {
 	const (
-		valid, suspended, rescinded, cancelled = StatusValid, StatusSuspended, StatusRescinded, StatusCancelled
-		transferred, revoked, other, inactive  = StatusTransferred, StatusRevoked, StatusOther, StatusNotActive
+		valid       = StatusValid
+		suspended   = StatusSuspended
+		rescinded   = StatusRescinded
+		cancelled   = StatusCancelled
+		transferred = StatusTransferred
+		revoked     = StatusRevoked
+		other       = StatusOther
+		inactive    = StatusNotActive
 	)
 	type at struct {
 		day    trust.Time
@@ -106,9 +112,12 @@ func TestOnlyTheSameAuthorityCorrects(t *testing.T) {
 }
 
 func TestFoldLinks(t *testing.T) {
-	there, elsewhere, before := &Link{"330000", subjectOf(2)}, &Link{"440000", subjectOf(3)}, &Link{"110000", subjectOf(4)}
+	there := &Link{"330000", subjectOf(2)}
+	elsewhere := &Link{"440000", subjectOf(3)}
+	before := &Link{"110000", subjectOf(4)}
 	linked := func(e Event, predecessor, successor *Link) Event {
-		e.Predecessor, e.Successor = predecessor, successor
+		e.Predecessor = predecessor
+		e.Successor = successor
 		return e
 	}
 	out := linked(ev(StatusTransferred, 5), nil, there)
@@ -145,7 +154,8 @@ func TestFoldExpires(t *testing.T) {
 		e.Expires = on * day
 		return e
 	}
-	issued, renewed := expiring(ev(StatusValid, 1), 10), expiring(ev(StatusValid, 5), 20)
+	issued := expiring(ev(StatusValid, 1), 10)
+	renewed := expiring(ev(StatusValid, 5), 20)
 	tests := []struct {
 		name   string
 		events []Event
@@ -176,7 +186,8 @@ func TestFoldExpires(t *testing.T) {
 func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	statuses := []Status{StatusValid, StatusValid, StatusSuspended, StatusRevoked, StatusTransferred, StatusOther, StatusNotActive, StatusSuperseded}
-	validSeen, finalSeen := 0, 0
+	validSeen := 0
+	finalSeen := 0
 	for range 20000 {
 		var events []Event
 		for i := range 1 + r.IntN(6) {
@@ -186,7 +197,8 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 			}
 			events = append(events, e)
 		}
-		entries, at := story(events...), trust.Time(1+r.IntN(5))*day
+		entries := story(events...)
+		at := trust.Time(1+r.IntN(5)) * day
 		before := append([]Entry(nil), entries...)
 		got := Fold(entries, at)
 		if !reflect.DeepEqual(entries, before) {
@@ -197,7 +209,8 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 			if e.Effective > at {
 				continue
 			}
-			taken, lifted := false, false
+			taken := false
+			lifted := false
 			for _, later := range entries[i+1:] {
 				if later.Effective > at {
 					continue

@@ -49,7 +49,9 @@ type Fork struct {
 // root of all earlier leaves, so a binary search needs one leaf from each side per bit of the shorter log's size. FindFork returns the
 // errors of the sides and the refusals of Subtree.Verify.
 func FindFork(a, b LogSide) (*Fork, error) {
-	from, to := uint64(0), min(a.Log.Size, b.Log.Size) // the leaves before from are equal
+	// the leaves before from are equal
+	from := uint64(0)
+	to := min(a.Log.Size, b.Log.Size)
 	for from < to {
 		index := from + (to-from)/2
 		ours, before, err := a.at(index)

@@ -30,9 +30,11 @@ func TestFindFork(t *testing.T) {
 		log := func(more int, mark string) [][]byte {
 			return append(slices.Clone(common[:test.common]), leavesOf(test.common+more, mark)[test.common:]...)
 		}
-		a, b := log(test.a, "x"), log(test.b, "y")
+		a := log(test.a, "x")
+		b := log(test.b, "y")
 		asked := 0
-		left, right := statuslogtest.Side(t, a), statuslogtest.Side(t, b)
+		left := statuslogtest.Side(t, a)
+		right := statuslogtest.Side(t, b)
 		leaf := right.Leaf
 		right.Leaf = func(index uint64) (statuslog.Inclusion, error) {
 			asked++
@@ -70,8 +72,10 @@ func TestFindForkOfALiar(t *testing.T) {
 }
 
 func TestFork(t *testing.T) {
-	a, b := leavesOf(9, "a"), append(leavesOf(5, "a"), leavesOf(12, "b")[5:]...)
-	sa, sb := statuslogtest.Side(t, a).Log, statuslogtest.Side(t, b).Log
+	a := leavesOf(9, "a")
+	b := append(leavesOf(5, "a"), leavesOf(12, "b")[5:]...)
+	sa := statuslogtest.Side(t, a).Log
+	sb := statuslogtest.Side(t, b).Log
 	if fork := statuslogtest.Fork(t, a, b); fork.Check(sa, sb) != nil {
 		t.Fatalf("Check() = %v, want no error", fork.Check(sa, sb))
 	}
@@ -88,7 +92,9 @@ func TestFork(t *testing.T) {
 		{"no leaf", trust.Malformed, func(f *statuslog.Fork, _, _ *national.LogState) { f.A.Leaf = []byte{1} }},
 		{"another root", trust.RootMismatch, func(_ *statuslog.Fork, _, b *national.LogState) { b.Root[0] ^= 1 }},
 	} {
-		f, x, y := *statuslogtest.Fork(t, a, b), sa, sb
+		f := *statuslogtest.Fork(t, a, b)
+		x := sa
+		y := sb
 		test.change(&f, &x, &y)
 		if got := codeOf(f.Check(x, y)); got != test.want {
 			t.Errorf("Check(%s) = %q, want %q", test.name, got, test.want)

@@ -17,7 +17,9 @@ import (
 var exampleHeartbeat = statuslog.Heartbeat{Version: 1, Province: "310000", Authority: "11310000MB0000000A", Generation: 1795334400, Time: 1795338000, Batch: 17}
 
 func TestOnlyTheAuthorityCanSignAHeartbeat(t *testing.T) {
-	own, other, operator := trusttest.NewKey(), trusttest.NewKey(), trusttest.NewKey()
+	own := trusttest.NewKey()
+	other := trusttest.NewKey()
+	operator := trusttest.NewKey()
 	l := &list.List{
 		OperatorStatusKeys: []list.StatusKey{{Key: operator.Public()}},
 		Anchors: []list.Anchor{

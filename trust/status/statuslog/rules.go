@@ -76,7 +76,8 @@ func (b *Batch) checkContradictions() error {
 // bounded, so subjects that were chosen to collide merely make it report false.
 func distinctSubjects(events []Event) bool {
 	table := make([]uint16, 2<<bits.Len(uint(len(events)))) // index of an event plus 1
-	mask, probes := uint32(len(table)-1), 4*len(events)
+	mask := uint32(len(table) - 1)
+	probes := 4 * len(events)
 	for i := range events {
 		subject := &events[i].Subject
 		slot := binary.LittleEndian.Uint32(subject[:]) & mask

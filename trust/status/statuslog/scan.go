@@ -20,7 +20,8 @@ const (
 
 // scanSigned checks the form, encoding and sizes of a signed batch, but not the rules of Batch.Check. It returns nil on failure.
 func scanSigned(signed []byte) *SignedBatch {
-	s, c := &SignedBatch{Raw: signed}, cursor{input: signed}
+	s := &SignedBatch{Raw: signed}
+	c := cursor{input: signed}
 	s.protected = c.expect(majorTag | sign1Tag).expect(majorArray | 4).content(majorBytes)
 	s.payload = c.expect(majorMap).content(majorBytes)
 	payload := cursor{input: signed[:c.at], at: c.at - len(s.payload)}
@@ -55,7 +56,8 @@ func (c *cursor) batch(b *Batch) (offsets []uint32) {
 		c.expect(cborFalse)
 	}
 	n := c.expect(7).argument(majorArray, uint64(min(MaxEvents, len(c.input)/minEventBytes)))
-	b.Events, offsets = make([]Event, n), make([]uint32, n+1)
+	b.Events = make([]Event, n)
+	offsets = make([]uint32, n+1)
 	for i := 0; i < len(b.Events) && !c.failed; i++ {
 		offsets[i] = uint32(c.at)
 		c.event(&b.Events[i], &b.Events[max(0, i-1)])

@@ -42,7 +42,8 @@ func edgeBatches() (all []*Batch) {
 			Corrects:    &EventRef{MaxNumber, MaxEvents - 1},
 		},
 	} {
-		e.Kind, e.Subject = max(e.Kind, KindCredential), subjectOf(1)
+		e.Kind = max(e.Kind, KindCredential)
+		e.Subject = subjectOf(1)
 		all = append(all, &Batch{Province: "310000", Authority: "A", Number: 1, Time: monday, Events: []Event{e}})
 	}
 	dispute := DisputeEvent(subjectOf(1), true)
@@ -66,7 +67,8 @@ func readersAgree(t *testing.T, raw []byte) bool {
 	if err != nil {
 		return false
 	}
-	want.Digest, want.offsets = sm3.Sum(raw), got.offsets
+	want.Digest = sm3.Sum(raw)
+	want.offsets = got.offsets
 	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("ReadBatch(%x) = %+v, the general reader says %+v", raw, got, want)
 	}
@@ -129,7 +131,8 @@ func TestReadersAgree(t *testing.T) {
 func TestLastByteWrong(t *testing.T) {
 	key := newKey(t)
 	payload := encodeBatch(batchOf(MaxEvents))
-	good, last := signAnyway(t, payload, key), len(payload)-1
+	good := signAnyway(t, payload, key)
+	last := len(payload) - 1
 	for name, raw := range map[string][]byte{
 		"missing":                       good[:len(good)-1],
 		"surplus":                       slices.Concat(good, []byte{0}),

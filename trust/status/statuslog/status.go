@@ -130,7 +130,8 @@ var statusWords = []struct {
 
 // parsed maps every accepted spelling to its status. printed maps a status to its English and Chinese name.
 var parsed, printed = func() (map[string]Status, map[Status][2]string) {
-	in, out := map[string]Status{}, map[Status][2]string{}
+	in := map[string]Status{}
+	out := map[Status][2]string{}
 	for _, w := range statusWords {
 		for _, form := range append([]string{w.english, w.chinese, w.certState}, w.also...) {
 			if form != "" {

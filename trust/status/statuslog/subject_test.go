@@ -50,8 +50,10 @@ func TestCRLSubject(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	id, name := keys[0].Public().ID(), "0\x1e1\x0b0\x09\x06\x03U\x04\x06\x0c\x02cn1\x0f0\x0d\x06\x03U\x04\x03\x0c\x06the ca"
-	got, part := CRLSubject(made("The CA", keys[0]), nil), []byte("0\x00")
+	id := keys[0].Public().ID()
+	name := "0\x1e1\x0b0\x09\x06\x03U\x04\x06\x0c\x02cn1\x0f0\x0d\x06\x03U\x04\x03\x0c\x06the ca"
+	got := CRLSubject(made("The CA", keys[0]), nil)
+	part := []byte("0\x00")
 	if want := trust.Subject(sm3.Sum([]byte("hutong/crl/v1\x00"), []byte(name), id[:])); got != want {
 		t.Errorf("CRLSubject = %s, want %s", got, want)
 	}

@@ -113,8 +113,15 @@ func TestSubtreeVerifyRefuses(t *testing.T) {
 		{"no leaves", func(s *Subtree) { s.Leaves = nil }, 45, root, trust.Malformed},
 		{"leaves of the next place", func(s *Subtree) { s.Leaves = slices.Clone(leaves[28:32]) }, 45, root, trust.RootMismatch},
 		{"another place", func(s *Subtree) { s.Index = 7 }, 45, root, trust.RootMismatch},
-		{"another level", func(s *Subtree) { s.Level, s.Index = 1, 12 }, 45, root, trust.Malformed},
-		{"two leaves that pass for a level below", func(s *Subtree) { s.Level, s.Index, s.Leaves = 1, 12, s.Leaves[:2] }, 45, root, trust.Malformed},
+		{"another level", func(s *Subtree) {
+			s.Level = 1
+			s.Index = 12
+		}, 45, root, trust.Malformed},
+		{"two leaves that pass for a level below", func(s *Subtree) {
+			s.Level = 1
+			s.Index = 12
+			s.Leaves = s.Leaves[:2]
+		}, 45, root, trust.Malformed},
 		{"beyond the log", func(s *Subtree) { s.Index = 11 }, 45, root, trust.Malformed},
 		{"far beyond", func(s *Subtree) { s.Index = 1 << 62 }, 45, root, trust.Malformed},
 		{"level 60", func(s *Subtree) { s.Level = 60 }, 45, root, trust.Malformed},

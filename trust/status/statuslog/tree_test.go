@@ -21,7 +21,8 @@ func merkleTreeHash(leaves [][]byte) trust.Digest {
 		for k*2 < n {
 			k *= 2
 		}
-		left, right := merkleTreeHash(leaves[:k]), merkleTreeHash(leaves[k:])
+		left := merkleTreeHash(leaves[:k])
+		right := merkleTreeHash(leaves[k:])
 		return sm3.Sum(append(append([]byte{1}, left[:]...), right[:]...))
 	}
 }
@@ -88,7 +89,8 @@ func TestCloneIsIndependent(t *testing.T) {
 		for _, l := range leaves[:n] {
 			base.Append(l)
 		}
-		one, two := base.Clone(), base.Clone()
+		one := base.Clone()
+		two := base.Clone()
 		for i := range 7 {
 			one.Append(leaves[n+i])
 			two.Append([]byte{byte(i)})
@@ -108,7 +110,8 @@ func TestExtend(t *testing.T) {
 	for _, l := range leaves[:5] {
 		base.Append(l)
 	}
-	rootOf5, rootOf20 := base.Root(), merkleTreeHash(leaves)
+	rootOf5 := base.Root()
+	rootOf20 := merkleTreeHash(leaves)
 	swapped := append([][]byte(nil), leaves[5:]...)
 	swapped[0], swapped[1] = swapped[1], swapped[0]
 	tests := []struct {

@@ -59,7 +59,8 @@ func TestNoEventStatesADoubt(t *testing.T) {
 }
 
 func TestRestates(t *testing.T) {
-	licence, other := trust.Subject{1}, trust.Subject{2}
+	licence := trust.Subject{1}
+	other := trust.Subject{2}
 	void := Entry{Recorded: 10, Void: true, Event: Event{Kind: KindAffirmation, Status: StatusValid, Effective: 10, Expires: 50, Licence: &licence}}
 	for name, change := range map[string]func(*Entry){
 		"the same":          func(*Entry) {},

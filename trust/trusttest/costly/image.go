@@ -77,7 +77,8 @@ type bitWriter struct {
 }
 
 func (w *bitWriter) write(bits uint32, n int) {
-	w.held, w.n = w.held<<n|bits, w.n+n
+	w.held = w.held<<n | bits
+	w.n = w.n + n
 	for ; w.n >= 8; w.n -= 8 {
 		b := byte(w.held >> (w.n - 8))
 		w.out = append(w.out, b)

@@ -146,7 +146,8 @@ func (in *Input) check() error {
 }
 
 func (q *Query) check() error {
-	s, isCredential := q.Status, q.Credential != nil
+	s := q.Status
+	isCredential := q.Credential != nil
 	switch {
 	case !exactlyOne(s != nil, q.Anchor != nil, q.Receipt != nil, isCredential):
 		return errors.New("query: want exactly one of status, anchor, receipt and credential")

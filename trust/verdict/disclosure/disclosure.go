@@ -63,7 +63,8 @@ var (
 // v must come straight from verdict.Judge. Drawing spends what is left of the verdict's budget, and never changes the verdict: a page
 // that cannot be drawn is an omission.
 func Show(v *verdict.Verdict, number, maxBytes int) *Showing {
-	s, file := &Showing{Verdict: v}, v.Document()
+	s := &Showing{Verdict: v}
+	file := v.Document()
 	if file == nil {
 		return s
 	}

@@ -30,7 +30,8 @@ type Batch struct {
 
 // Sign returns the envelope, signed with the first of keys that l names as a head key of the province, or ErrNoKey.
 func (b Batch) Sign(l *national.List, keys []*sm2sig.PrivateKey) ([]byte, error) {
-	b.Version, b.NationalList = FormatVersion, l.Sequence
+	b.Version = FormatVersion
+	b.NationalList = l.Sequence
 	return sign(batchFormat, b, signers(l, b.Province), keys)
 }
 

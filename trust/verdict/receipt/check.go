@@ -105,7 +105,8 @@ func verify(e *dsse.Envelope, l *national.List, code trust.Province, t trust.Tim
 	keys := national.PublicKeys(p.HeadKeys)
 	until := map[trust.KeyID]trust.Time{}
 	for _, k := range p.RetiredHeadKeys {
-		keys, until[k.Key.ID()] = append(keys, k.Key), k.Until
+		keys = append(keys, k.Key)
+		until[k.Key.ID()] = k.Until
 	}
 	keys = slices.DeleteFunc(keys, func(k *sm2sig.PublicKey) bool {
 		return !slices.ContainsFunc(e.Signatures, func(s dsse.Signature) bool { return s.KeyID == k.ID().String() })
@@ -156,7 +157,8 @@ func readEither(data []byte, b *budget.Budget) (statement, error) {
 
 // shownIn returns f with the content of s.
 func (s statement) shownIn(f Finding) Finding {
-	f.Receipt, f.Batch = (*PastVerdict)(s.receipt), s.batch
+	f.Receipt = (*PastVerdict)(s.receipt)
+	f.Batch = s.batch
 	if s.receipt != nil {
 		for _, code := range s.receipt.Reasons {
 			if zh, en, known := verdict.Message(code); known {

@@ -33,7 +33,8 @@ func TestCheck(t *testing.T) {
 	genuine := trusttest.Must(f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}))
 	envelope := trusttest.Must(dsse.Parse(genuine, len(genuine)))
 	envelope.Payload = bytes.Replace(envelope.Payload, []byte("invalid"), []byte("valid"), 1)
-	altered, code := trusttest.Must(envelope.Marshal()), receipt.Code(genuine)
+	altered := trusttest.Must(envelope.Marshal())
+	code := receipt.Code(genuine)
 	foreign := trusttest.Must(dsse.Format{PayloadType: receipt.PayloadType, MaxBytes: 1 << 20}.Sign(envelope.Payload, f.other.HeadKey()))
 	at := f.receipt.EvaluatedAt
 	batch := trusttest.Must(receipt.Batch{Province: f.own.Code, Recorded: at}.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}))

@@ -95,13 +95,15 @@ func New(province trust.Province, node string, v *verdict.Verdict) Receipt {
 		r.Credential = v.Credential.Digest
 	}
 	if v.Issuer != nil {
-		r.IssuedIn, r.Issuer = v.Issuer.Province, v.Issuer.Name
+		r.IssuedIn = v.Issuer.Province
+		r.Issuer = v.Issuer.Name
 	}
 	if v.Issuer != nil && v.Credential != nil {
 		r.Type = v.Credential.TypeName
 	}
 	if v.Home != nil {
-		r.IssuedIn, r.Home = v.Home.Province, homeOf(v.Home)
+		r.IssuedIn = v.Home.Province
+		r.Home = homeOf(v.Home)
 	}
 	return r
 }

@@ -26,7 +26,8 @@ type fixture struct {
 
 func newFixture() (f fixture) {
 	w := trusttest.NewWorld(trusttest.Config{})
-	f.own, f.other = w.Admit("310000"), w.Admit("330000")
+	f.own = w.Admit("310000")
+	f.other = w.Admit("330000")
 	f.list = &w.NextNational(nil).List
 	f.receipt = receipt.New(f.own.Code, "node-1", &verdict.Verdict{
 		Result:      verdict.Invalid,

@@ -25,9 +25,13 @@ func newCgroup(limit int) (cgroup, error) {
 			own[fields[1]] = fields[2]
 		}
 	}
-	parent, limitFile, swapFile := filepath.Dir(own[""]), "memory.max", "memory.swap.max"
+	parent := filepath.Dir(own[""])
+	limitFile := "memory.max"
+	swapFile := "memory.swap.max"
 	if path, ok := own["memory"]; ok {
-		parent, limitFile, swapFile = "memory"+path, "memory.limit_in_bytes", "memory.swappiness"
+		parent = "memory" + path
+		limitFile = "memory.limit_in_bytes"
+		swapFile = "memory.swappiness"
 	}
 	dir := filepath.Join("/sys/fs/cgroup", parent, fmt.Sprint("hutong-bench-", os.Getpid()))
 	if err := os.Mkdir(dir, 0o755); err != nil {

@@ -51,7 +51,8 @@ func withTempDir(use func(dir string) error) error {
 // withFederation starts a federation, publishes its lists, calls use and stops the federation. Another program can take a port between
 // its selection and its use, so the start is attempted up to five times.
 func withFederation(ctx context.Context, plan nodetest.Plan, use func(*nodetest.Federation) error) error {
-	plan.Policy, plan.Sockets = national.DefaultPolicy(), true
+	plan.Policy = national.DefaultPolicy()
+	plan.Sockets = true
 	return withTempDir(func(dir string) error {
 		for attempt := 1; ; attempt++ {
 			plan.Dir = filepath.Join(dir, strconv.Itoa(attempt))
@@ -92,8 +93,10 @@ func withCluster(ctx context.Context, binary string, signers int, use func(*clus
 	plan := nodetest.ClusterPlan{Province: sample.Code, Nodes: clusterNodes, TLS: true, Authorities: grants("issuer-", signers+1)}
 	plan.Authorities[signers].Operated = true
 	plan.Configure = func(cfg *config.Config) {
-		cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
-		cfg.Disk, cfg.Log.Level = config.Disk{}, "warn"
+		cfg.Cluster.RaftHeartbeat = config.Duration(time.Second)
+		cfg.Federation.Exchange = config.Duration(10 * time.Second)
+		cfg.Disk = config.Disk{}
+		cfg.Log.Level = "warn"
 		for _, change := range configure {
 			change(cfg)
 		}

@@ -52,7 +52,10 @@ func (p etcdProgram) run(ctx context.Context, args []string) (f figures, err err
 			if err := cmd.Start(); err != nil {
 				return err
 			}
-			defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
+			defer func() {
+				_ = cmd.Process.Kill()
+				_ = cmd.Wait()
+			}()
 		}
 		var h2c http.Protocols
 		h2c.SetUnencryptedHTTP2(true)

@@ -44,7 +44,8 @@ func (p program) run(ctx context.Context, args []string) (figures, error) {
 	cmd := exec.CommandContext(ctx, string(p), slices.Concat(args, []string{"--json"})...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // it stops its nodes and removes its files
 	var out bytes.Buffer
-	cmd.Stdout, cmd.WaitDelay = &out, time.Minute
+	cmd.Stdout = &out
+	cmd.WaitDelay = time.Minute
 	stderr, err := cmd.StderrPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -137,7 +138,8 @@ func (m *bulkMeter) follow(stderr io.Reader) (messages string) {
 			case used == nil:
 				_, _ = fmt.Sscanf(stage, "%d nodes, %d events", new(int), &m.events)
 			case tick == nil && !strings.HasPrefix(stage, "bulk"):
-				m.ended, tick = time.Now(), time.Tick(200*time.Millisecond)
+				m.ended = time.Now()
+				tick = time.Tick(200 * time.Millisecond)
 			}
 		}
 	}

@@ -16,7 +16,9 @@ func TestRunRounds(t *testing.T) {
 	var order string
 	side := func(name string, rounds ...figures) contender {
 		return func(context.Context, []string) (f figures, _ error) {
-			order, f, rounds = order+name, rounds[0], rounds[1:]
+			order = order + name
+			f = rounds[0]
+			rounds = rounds[1:]
 			return f, nil
 		}
 	}
@@ -27,7 +29,8 @@ func TestRunRounds(t *testing.T) {
 	if err != nil || order != "ottoot" {
 		t.Fatalf("runRounds() ran %s, %v, want ottoot", order, err)
 	}
-	got, want := *pairs["a"].Ratio, (Ratio{2, 0.5, 3})
+	got := *pairs["a"].Ratio
+	want := (Ratio{2, 0.5, 3})
 	if got != want || pairs["zero"].Ratio != nil || pairs["rare"].Ratio != nil {
 		t.Errorf("ratios = %v, %v, %v, want %v, nil, nil", got, pairs["zero"].Ratio, pairs["rare"].Ratio, want)
 	}
@@ -62,7 +65,8 @@ func TestBulkMeter(t *testing.T) {
 			start := time.Now()
 			return func() time.Duration { return time.Since(start) }
 		}}
-		messages, f := m.follow(r), figures{"calm_s": 2}
+		messages := m.follow(r)
+		f := figures{"calm_s": 2}
 		m.addTo(f)
 		if f["bulk_cpu_us_per_event"] != 20+2+4 || messages != "an error" {
 			t.Errorf("figures = %v, messages %q, want 26 µs and the error", f, messages)

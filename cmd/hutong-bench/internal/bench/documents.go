@@ -46,18 +46,23 @@ type deflated struct {
 func newDocument(text string, issuer *sm2sig.PrivateKey) *document {
 	d := &document{text: text}
 	c := d.parse()
-	d.digest, d.signature = []byte(c.Digest.String()), newSignature(issuer.Public(), c.Message, c.Signature)
+	d.digest = []byte(c.Digest.String())
+	d.signature = newSignature(issuer.Public(), c.Message, c.Signature)
 	return d
 }
 
 func (d *document) parse() *credential.Credential { return must(formats.Read(d.text, nil)) }
 
 func makeQR(a *trusttest.Authority) *document {
-	const zlibHeader, zlibSum = 2, 4
+	const (
+		zlibHeader = 2
+		zlibSum    = 4
+	)
 	text, handle := a.Issue()
 	compressed := must(qrcodetest.FromBase45(strings.TrimPrefix(text, "HT1:")))
 	d := newDocument(text, a.Key)
-	d.handle, d.deflated = handle, []deflated{{data: string(compressed[zlibHeader : len(compressed)-zlibSum])}}
+	d.handle = handle
+	d.deflated = []deflated{{data: string(compressed[zlibHeader : len(compressed)-zlibSum])}}
 	return d
 }
 
@@ -81,7 +86,8 @@ func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 		key := trusttest.NewKey()
 		return ofdtest.Holder{Certificate: s.CA.Certify(certs.Template{CommonName: name, OrganizationCode: code}, key.Public()), Key: key}
 	}
-	x, maker := &sealing{s.Issuers, map[*trusttest.Authority]ofdtest.Value{}}, certify("seal maker", "")
+	x := &sealing{s.Issuers, map[*trusttest.Authority]ofdtest.Value{}}
+	maker := certify("seal maker", "")
 	anchors := []list.Anchor{trusttest.Anchor("maker", s.Issuers[0].Code, maker.Certificate)}
 	anchors[0].Roles = []list.Role{list.RoleSealMaker}
 	for _, is := range s.Issuers {
@@ -90,7 +96,9 @@ func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 		seal := ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{c.Raw}, Created: c.NotBefore, From: c.NotBefore, Until: c.NotAfter}
 		x.values[is] = ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(panicOnFatal{}), Time: now().Add(-time.Hour)}
 		a := trusttest.Anchor("seal-"+is.ID, is.Code, s.CA.Certificate)
-		a.Subjects, a.CredentialTypes, a.Formats = []string{is.Code}, is.Types, []string{ofd.Format, pdf.Format}
+		a.Subjects = []string{is.Code}
+		a.CredentialTypes = is.Types
+		a.Formats = []string{ofd.Format, pdf.Format}
 		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 		anchors = append(anchors, a)
 	}
@@ -126,7 +134,8 @@ func (x *sealing) seal(a *trusttest.Authority, serial string, page []byte, resou
 		if !strings.HasSuffix(f.Name, "Signatures.xml") && !strings.HasSuffix(f.Name, "SignedValue.dat") { // the signature does not cover these
 			part.hashed = int(f.UncompressedSize64)
 		}
-		d.deflated, d.uncompressed = append(d.deflated, part), d.uncompressed+int(f.UncompressedSize64)
+		d.deflated = append(d.deflated, part)
+		d.uncompressed = d.uncompressed + int(f.UncompressedSize64)
 	}
 	return d
 }

@@ -85,7 +85,8 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 			"a national list after %.0f ms",
 			s.Provinces, s.IdleP50, s.IdleP99, s.LoadedP50, s.LoadedP99, s.Loaded, s.wire(), s.National))
 		r.Spreads = append(r.Spreads, s)
-		r.Figures.Spread, r.Ratios.Wire = *s, s.wire()
+		r.Figures.Spread = *s
+		r.Ratios.Wire = s.wire()
 	}
 	for _, n := range o.Events {
 		c, err := measureCatchUp(ctx, n, o)
@@ -95,7 +96,8 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 		o.Progress(fmt.Sprintf("%d events: %.0f per second written locally, %.0f during catch-up", c.Events, c.LocalBulk, c.Bulk))
 		r.CatchUps = append(r.CatchUps, c)
 		r.Figures.CatchUp = *c
-		r.Ratios.CatchUp, r.Ratios.CatchUpSingles = c.overLocal(), c.singlesOverLocal()
+		r.Ratios.CatchUp = c.overLocal()
+		r.Ratios.CatchUpSingles = c.singlesOverLocal()
 	}
 	return r, nil
 }
@@ -109,7 +111,9 @@ func withProvinces(ctx context.Context, n, authorities, cacheMiB int, use func(*
 func planProvinces(n, authorities, cacheMiB int) nodetest.Plan {
 	configure := func(cfg *config.Config) {
 		// The nodes split one node's audit budget. Otherwise 34 audits would use a whole core.
-		cfg.Federation.Exchange, cfg.Disk.CacheMiB, cfg.Disk.AuditShare = config.Duration(10*time.Second), cacheMiB, auditShare/float64(n)
+		cfg.Federation.Exchange = config.Duration(10 * time.Second)
+		cfg.Disk.CacheMiB = cacheMiB
+		cfg.Disk.AuditShare = auditShare / float64(n)
 	}
 	var plan nodetest.Plan
 	for _, code := range provincesExcept("100000")[:n] {

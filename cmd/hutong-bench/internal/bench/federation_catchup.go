@@ -33,7 +33,8 @@ func measureCatchUp(ctx context.Context, events int, o FederationOptions) (*Catc
 	c := &CatchUp{Events: events / smallBatch * smallBatch, Singles: o.Singles}
 	o.Progress("two provinces for the catch-up")
 	return c, withProvinces(ctx, 2, bulkSenders, o.CacheMiB, func(f *nodetest.Federation) (err error) {
-		w, receiver := new(writer), f.Clusters[1]
+		w := new(writer)
+		receiver := f.Clusters[1]
 		senders := f.Provinces[receiver.Province].Authorities
 		o.Progress(fmt.Sprintf("%d local events in batches of %d", c.Events, smallBatch))
 		if c.LocalBulk, err = w.throughput(ctx, receiver, senders, c.Events, smallBatch); err != nil {
@@ -58,7 +59,8 @@ func measureCatchUp(ctx context.Context, events int, o FederationOptions) (*Catc
 // catchUp writes c.Events at the source while the receiver is stopped, and then starts the receiver. It measures Bulk and the
 // memory from the receiver's election until it has accepted all events.
 func (c *CatchUp) catchUp(ctx context.Context, f *nodetest.Federation, w *writer, batchSize int) error {
-	source, receiver := f.Clusters[0], f.Clusters[1]
+	source := f.Clusters[0]
+	receiver := f.Clusters[1]
 	if err := receiver.Nodes[0].Stop(); err != nil {
 		return err
 	}
@@ -77,7 +79,8 @@ func (c *CatchUp) catchUp(ctx context.Context, f *nodetest.Federation, w *writer
 	start := time.Now()
 	err := waitLog(ctx, source, receiver.Nodes, func() {
 		usage := ownMemory()
-		c.MemoryPeak, c.MappedPeak = max(c.MemoryPeak, mib(usage.anonymous)), max(c.MappedPeak, mib(usage.mapped))
+		c.MemoryPeak = max(c.MemoryPeak, mib(usage.anonymous))
+		c.MappedPeak = max(c.MappedPeak, mib(usage.mapped))
 	})
 	c.Bulk = math.Round(float64(c.Events) / time.Since(start).Seconds())
 	return err

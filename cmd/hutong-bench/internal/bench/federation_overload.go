@@ -110,19 +110,23 @@ func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o Overlo
 	p := &prober{flood: l}
 	var probes errgroup.Group
 	probes.Go(func() error { return p.run(ctx, o.Duration) })
-	cpu, end := cpuTime(), time.Now().Add(o.Duration)
+	cpu := cpuTime()
+	end := time.Now().Add(o.Duration)
 	err = l.run(ctx, loadingIssuer+floodWriters, o.Duration, r.Offered) // the first writers do not know whether their last batch counted
 	r.Cores = round((cpuTime()-cpu).Seconds()/o.Duration.Seconds(), 2)
-	r.Accepted, r.Busy = round(float64(l.writer.events.Load())/o.Duration.Seconds(), 0), l.busy.Load()
+	r.Accepted = round(float64(l.writer.events.Load())/o.Duration.Seconds(), 0)
+	r.Busy = l.busy.Load()
 	r.Wait = float64(l.longest.Milliseconds())
 	err = cmp.Or(err, waitDrained(ctx, f))
 	r.Drained = round(time.Since(end).Seconds(), 1)
 	if err := cmp.Or(err, probes.Wait(), delay.Sleep(ctx, calmWithin-time.Since(end))); err != nil {
 		return err
 	}
-	r.Samples, r.Max = len(p.singles), float64(slices.Max(p.singles).Milliseconds())
+	r.Samples = len(p.singles)
+	r.Max = float64(slices.Max(p.singles).Milliseconds())
 	r.P50, _ = p.singles.percentiles(time.Millisecond, 0)
-	r.BatchMax, r.Receipt = float64(slices.Max(p.batches).Milliseconds()), float64(p.fromReceipt.Milliseconds())
+	r.BatchMax = float64(slices.Max(p.batches).Milliseconds())
+	r.Receipt = float64(p.fromReceipt.Milliseconds())
 	r.BatchP50, _ = p.batches.percentiles(time.Millisecond, 0)
 	r.After, err = quietDelay(ctx, f)
 	return err
@@ -178,7 +182,8 @@ func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) e
 	for i := range events {
 		events[i].Status = statuslog.StatusValid
 	}
-	signed, start := a.NextBatch(append(events, trusttest.Event(handle, statuslog.StatusRevoked))...), time.Now()
+	signed := a.NextBatch(append(events, trusttest.Event(handle, statuslog.StatusRevoked))...)
+	start := time.Now()
 	send := func() (api.Receipt, error) { return home.Nodes[0].Client.PushBatch(ctx, a.Token, signed) }
 	_, err := client.WhileBusy(ctx, send)
 	for retryable(err) && ctx.Err() == nil {

@@ -85,7 +85,8 @@ func measureSpread(ctx context.Context, n int, o FederationOptions) (*Spread, er
 		s.LoadedP50, s.LoadedP99 = s.loaded.percentiles(time.Millisecond, 1)
 		runtime.GC() // exclude the garbage of earlier federations
 		debug.FreeOSMemory()
-		s.RSS, s.Goroutines = mib(ownMemory().resident/int64(n)), round(float64(runtime.NumGoroutine())/float64(n), 1)
+		s.RSS = mib(ownMemory().resident / int64(n))
+		s.Goroutines = round(float64(runtime.NumGoroutine())/float64(n), 1)
 		o.Progress(fmt.Sprintf("%d provinces, national lists", n))
 		return s.publishNational(ctx, f)
 	})
@@ -96,7 +97,9 @@ func (s *Spread) publishNational(ctx context.Context, f *nodetest.Federation) er
 	ctx, cancel := context.WithTimeout(ctx, syncWithin)
 	defer cancel()
 	for i := range 3 {
-		list, n, start := f.NextNational(nil), f.Clusters[i%len(f.Clusters)].Nodes[0], time.Time{}
+		list := f.NextNational(nil)
+		n := f.Clusters[i%len(f.Clusters)].Nodes[0]
+		start := time.Time{}
 		for _, key := range f.NationalKeys[:list.Threshold] {
 			signed := must(list.Sign(key))
 			start = time.Now()
@@ -178,12 +181,14 @@ func (s *Spread) underLoad(ctx context.Context, f *nodetest.Federation) error {
 		if s.loaded, err = sampleAll(ctx, f, s.Samples); err != nil {
 			return err
 		}
-		cpu, events := cpuTime(), l.events()
+		cpu := cpuTime()
+		events := l.events()
 		s.Loaded = round(events/time.Since(start).Seconds(), 1)
 		err = delay.Sleep(ctx, min(cpuMax, cpuPerSample*time.Duration(s.Samples)))
 		if events = l.events() - events; events > 0 {
 			spent := float64((cpuTime() - cpu).Microseconds()) / events
-			s.CPUPerEvent, s.CPUPerProvince = round(spent, 1), round(spent/float64(s.Provinces), 1)
+			s.CPUPerEvent = round(spent, 1)
+			s.CPUPerProvince = round(spent/float64(s.Provinces), 1)
 		}
 		return err
 	})

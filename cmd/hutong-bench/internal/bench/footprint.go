@@ -43,7 +43,11 @@ func processorTime(pid int) time.Duration {
 	if err != nil {
 		return 0
 	}
-	const inUser, inSystem = 11, 12 // indexes after the name, which is in parentheses and may contain spaces
+	// indexes after the name, which is in parentheses and may contain spaces
+	const (
+		inUser   = 11
+		inSystem = 12
+	)
 	fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
 	if len(fields) <= inSystem {
 		return 0

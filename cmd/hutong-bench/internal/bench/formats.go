@@ -64,7 +64,8 @@ func allocationRatio(all []*document) float64 {
 }
 
 func (r *VerifyReport) measureFormats(ctx context.Context, s *fixture, documents map[string][]*document, d time.Duration) (err error) {
-	r.Figures.Formats, r.Ratios.VerdictOverRaw = map[string]FormatFigures{}, map[string]float64{}
+	r.Figures.Formats = map[string]FormatFigures{}
+	r.Ratios.VerdictOverRaw = map[string]float64{}
 	for _, format := range Formats {
 		if all := documents[format]; all != nil {
 			r.Figures.Formats[format], r.Ratios.VerdictOverRaw[format], err = s.measureDocuments(ctx, all, d)
@@ -85,7 +86,8 @@ func (s *fixture) measureDocuments(ctx context.Context, documents []*document, d
 	if err := expectInvalid(s.judge(forged), verdict.SignatureInvalid); err != nil {
 		return f, 0, fmt.Errorf("testing the checks: %w", err)
 	}
-	raw, verdicts := rawOperations(documents), onAllCores(documents, s.verifyDocument)
+	raw := rawOperations(documents)
+	verdicts := onAllCores(documents, s.verifyDocument)
 	if err := alternate(ctx, d, raw, verdicts); err != nil {
 		return f, 0, err
 	}
@@ -104,7 +106,8 @@ func (s *fixture) measureDocuments(ctx context.Context, documents []*document, d
 func rawOperations(documents []*document) *workload {
 	return newWorkload(cores(), 1, func(worker int) func() error {
 		var source strings.Reader
-		inflater, buffer := flate.NewReader(&source), make([]byte, 64<<10)
+		inflater := flate.NewReader(&source)
+		buffer := make([]byte, 64<<10)
 		return cycle(documents, worker*stride, func(d *document) error {
 			for _, part := range d.deflated {
 				source.Reset(part.data)

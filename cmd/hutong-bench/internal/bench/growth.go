@@ -163,7 +163,9 @@ func (r *GrowthReport) measureEvents(ctx context.Context, s *fixture, o GrowthOp
 	var logs []*syntheticLog
 	for i, n := range o.Events {
 		o.Progress(fmt.Sprintf("writing %d status events", n))
-		dir, start, before := filepath.Join(s.dir, fmt.Sprint("synthetic-", i)), time.Now(), ownMemory().resident
+		dir := filepath.Join(s.dir, fmt.Sprint("synthetic-", i))
+		start := time.Now()
+		before := ownMemory().resident
 		var g *syntheticLog
 		if g, err = newSyntheticLog(ctx, s, dir, n); err != nil {
 			return err
@@ -179,8 +181,10 @@ func (r *GrowthReport) measureEvents(ctx context.Context, s *fixture, o GrowthOp
 				return err
 			}
 		}
-		row.Disk, row.Memory = row.Disk>>20, max(0, ownMemory().resident-before)>>20
-		r.Figures.Events, verdicts = append(r.Figures.Events, row), append(verdicts, onAllCores(s.good, g.verify))
+		row.Disk = row.Disk >> 20
+		row.Memory = max(0, ownMemory().resident-before) >> 20
+		r.Figures.Events = append(r.Figures.Events, row)
+		verdicts = append(verdicts, onAllCores(s.good, g.verify))
 	}
 	o.Progress("verdicts")
 	costs, err := s.costs(ctx, o.Duration, verdicts...)

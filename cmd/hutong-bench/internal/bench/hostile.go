@@ -194,7 +194,8 @@ func (h *hostileRun) cpuDuring(work func() error) (float64, error) {
 		}
 		return sum
 	}
-	start, before := time.Now(), total()
+	start := time.Now()
+	before := total()
 	err := work()
 	return round(max(0, (total()-before).Seconds()-h.idle*time.Since(start).Seconds()), 3), err
 }

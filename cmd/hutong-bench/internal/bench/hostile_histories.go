@@ -17,7 +17,8 @@ const (
 
 // about returns n events about one subject, each with its own effective time.
 func about(kind string, subject trust.Subject, status string, n int) api.Events {
-	events, first := make([]api.Event, n), now()-trusttest.Day
+	events := make([]api.Event, n)
+	first := now() - trusttest.Day
 	for i := range events {
 		events[i] = api.Event{Kind: kind, Subject: &subject, Status: status, Effective: new(first + trust.Time(i))}
 	}

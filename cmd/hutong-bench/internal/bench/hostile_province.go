@@ -43,7 +43,10 @@ func newAttacker(w *trusttest.World, anchors int) *attacker {
 
 // publish signs the next trust list, which makes the receiver evaluate all certificates again.
 func (a *attacker) publish() {
-	a.NextList(func(l *list.List) { l.Issued, l.NextUpdate = a.clock, now()+trusttest.Day })
+	a.NextList(func(l *list.List) {
+		l.Issued = a.clock
+		l.NextUpdate = now() + trusttest.Day
+	})
 }
 
 // appendBatches appends n batches of one event each.
@@ -52,7 +55,8 @@ func (a *attacker) appendBatches(n int) {
 	for range n {
 		by.Number++
 		b := by.DraftBatch(by.Number, revocation(by.Number))
-		b.Time, b.Events[0].Effective = a.clock, a.clock
+		b.Time = a.clock
+		b.Events[0].Effective = a.clock
 		leaf := statuslog.Leaf{Position: by.Number - 1, Recorded: a.clock, Signed: must(b.Sign(by.StatusKey))}.Marshal()
 		a.Leaves = append(a.Leaves, leaf)
 		a.Tree.Append(leaf)

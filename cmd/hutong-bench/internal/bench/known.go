@@ -24,14 +24,16 @@ type knownKeys struct {
 // newKnownKeys signs the messages of like with new keys and builds all tables.
 func newKnownKeys(like []*signature) *knownKeys {
 	k := &knownKeys{tables: must(sm2sig.NewTables((knownIssuers + 1) * sm2sig.TableSize))}
-	keys, public := make([]*sm2sig.PrivateKey, knownIssuers+1), make([]*sm2sig.PublicKey, knownIssuers+1)
+	keys := make([]*sm2sig.PrivateKey, knownIssuers+1)
+	public := make([]*sm2sig.PublicKey, knownIssuers+1)
 	for i := range keys {
 		keys[i] = trusttest.NewKey()
 		public[i] = keys[i].Public()
 	}
 	for i, s := range like[:knownSignatures] {
 		sign := func(by int) *signature { return newSignature(public[by], s.Message, must(keys[by].SignRaw(s.Message))) }
-		k.one, k.many = append(k.one, sign(knownIssuers)), append(k.many, sign(i%knownIssuers))
+		k.one = append(k.one, sign(knownIssuers))
+		k.many = append(k.many, sign(i%knownIssuers))
 	}
 	k.tables.SetKeys(public)
 	for k.tables.BuildNext() {

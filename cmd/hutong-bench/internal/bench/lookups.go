@@ -36,25 +36,32 @@ func (m *registryRun) lookUp(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	present, absent := m.writer.sample(), make([]expectation, lookupSample)
+	present := m.writer.sample()
+	absent := make([]expectation, lookupSample)
 	for i := range absent {
 		absent[i].subject = revocation(m.writer.reserve(1)).Subject
 		if err := errors.Join(check(present[i]), check(absent[i])); err != nil { // warms the caches, as in a serving node
 			return err
 		}
 	}
-	moved, missing, unexpected := present[0], absent[0], present[0]
+	moved := present[0]
+	missing := absent[0]
+	unexpected := present[0]
 	moved.ref.Position++
-	missing.authority, unexpected.authority = moved.authority, ""
+	missing.authority = moved.authority
+	unexpected.authority = ""
 	if check(moved) == nil || check(missing) == nil || check(unexpected) == nil {
 		return fmt.Errorf("%w: the look-up check accepts a moved, missing or unexpected event", errWrongResult)
 	}
 	lookups := func(all []expectation) *workload {
 		return newWorkload(cores(), 1, func(worker int) func() error { return cycle(all, worker*7919, check) })
 	}
-	f, hits, misses := m.figures, lookups(present), lookups(absent)
+	f := m.figures
+	hits := lookups(present)
+	misses := lookups(absent)
 	err = alternate(ctx, lookupTime, hits, misses)
-	f.PresentRate, f.AbsentRate = hits.rate(), misses.rate()
+	f.PresentRate = hits.rate()
+	f.AbsentRate = misses.rate()
 	f.PresentP50, f.PresentP99 = hits.latencies().percentiles(time.Microsecond, 1)
 	f.AbsentP50, f.AbsentP99 = misses.latencies().percentiles(time.Microsecond, 1)
 	return err

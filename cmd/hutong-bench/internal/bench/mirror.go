@@ -63,7 +63,8 @@ func Mirror(ctx context.Context, o MirrorOptions) (*MirrorReport, error) {
 		o.Progress(r.Notes[0])
 	} else {
 		defer os.Remove(string(group))
-		m.hutong, r.CgroupMB = slices.Concat(group.enter(), o.Hutong), o.LimitMB
+		m.hutong = slices.Concat(group.enter(), o.Hutong)
+		r.CgroupMB = o.LimitMB
 	}
 	return r, withTempDir(func(dir string) error { return m.run(ctx, dir) })
 }
@@ -121,12 +122,14 @@ func (m *mirrorRun) download(ctx context.Context, start time.Time) (d Download, 
 	if err := m.awaitData(ctx, m.mirror); err != nil {
 		return d, err
 	}
-	d.Seconds, d.Wire = round(time.Since(start).Seconds(), 1), m.wire.bytes.Swap(0)
+	d.Seconds = round(time.Since(start).Seconds(), 1)
+	d.Wire = m.wire.bytes.Swap(0)
 	if err := calm(ctx, m.mirror); err != nil {
 		return d, err
 	}
 	pid := m.mirror.Process().Pid
-	d.CPU, d.PeakRSS = processorTime(pid).Seconds(), mib(memoryOf(pid).peak)
+	d.CPU = processorTime(pid).Seconds()
+	d.PeakRSS = mib(memoryOf(pid).peak)
 	d.Disk, err = diskBytes(m.mirror.DataDir())
 	return d, err
 }
@@ -151,7 +154,8 @@ func (m *mirrorRun) fetchLists(ctx context.Context) (err error) {
 
 func (m *mirrorRun) writeEvents(ctx context.Context) error {
 	for i := range m.others {
-		from, to := i*m.Events/len(m.others), (i+1)*m.Events/len(m.others)
+		from := i * m.Events / len(m.others)
+		to := (i + 1) * m.Events / len(m.others)
 		if err := cmp.Or(ctx.Err(), m.send(i, uint64(from), to-from)); err != nil {
 			return err
 		}
@@ -170,7 +174,8 @@ func (m *mirrorRun) fetchEvents(ctx context.Context) (err error) {
 		return err
 	}
 	events := float64(m.Events)
-	m.WirePerEvent, m.DiskPerEvent = round(float64(d.Wire)/events, 1), round(float64(d.Disk-m.ListsDownload.Disk)/events, 1)
+	m.WirePerEvent = round(float64(d.Wire)/events, 1)
+	m.DiskPerEvent = round(float64(d.Disk-m.ListsDownload.Disk)/events, 1)
 	m.EventsPerCPU = round(ratio(events, d.CPU), 0)
 	a := m.others[0].Authorities[0] // of the first event
 	claims := a.Claims()
@@ -225,10 +230,12 @@ func (m *mirrorRun) rates(ctx context.Context, servers [2]*server, codes []*docu
 		measure = func() error { return alternate(ctx, d, loads[:]...) }
 	}
 	perCPU := func(n *localnet.Node, asked *atomic.Int64) func() float64 {
-		used, before := processorTimeSince([]int{n.Process().Pid}), asked.Load()
+		used := processorTimeSince([]int{n.Process().Pid})
+		before := asked.Load()
 		return func() float64 { return round(ratio(float64(asked.Load()-before), used().Seconds()), 0) }
 	}
-	node, mirror := perCPU(m.node, &asked[0]), perCPU(m.mirror, &asked[1])
+	node := perCPU(m.node, &asked[0])
+	mirror := perCPU(m.mirror, &asked[1])
 	err := measure()
 	return Rates{Node: loads[0].rate(), Mirror: loads[1].rate(), NodePerCPU: node(), MirrorPerCPU: mirror()}, err
 }
@@ -242,7 +249,8 @@ func (m *mirrorRun) firstVerdicts(ctx context.Context) (err error) {
 			if err != nil {
 				return s, err
 			}
-			wall, cpu = append(wall, s.Seconds), append(cpu, s.CPU)
+			wall = append(wall, s.Seconds)
+			cpu = append(cpu, s.CPU)
 		}
 		return Start{median(wall), median(cpu)}, nil
 	}

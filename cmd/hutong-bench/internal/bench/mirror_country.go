@@ -44,7 +44,8 @@ type country struct {
 
 // newCountry writes the node's files, and makes the lists. Every anchor has its own keys and certificate.
 func newCountry(dir string, o MirrorOptions) (*country, error) {
-	inbox, policy := filepath.Join(dir, "inbox"), national.DefaultPolicy()
+	inbox := filepath.Join(dir, "inbox")
+	policy := national.DefaultPolicy()
 	policy.Clocks.HeadInterval = o.HeadInterval
 	f, err := nodetest.New(nodetest.Plan{
 		Sockets: true,
@@ -54,7 +55,8 @@ func newCountry(dir string, o MirrorOptions) (*country, error) {
 			Province:    sample.Code,
 			Authorities: grants("issuer-", 1),
 			Configure: func(cfg *config.Config) {
-				cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
+				cfg.Cluster.RaftHeartbeat = config.Duration(time.Second)
+				cfg.Federation.Exchange = config.Duration(10 * time.Second)
 				cfg.Federation.Directory = inbox
 			},
 		}},
@@ -109,8 +111,10 @@ func (c *country) send(i int, first uint64, events int) error {
 	}
 	b := filestest.NewBase(filestest.Province{National: c.National(), Head: p.NextHead(now(), nil), List: p.Lists[0].Raw, Leaves: p.Leaves})
 	entries := slices.Replace(c.base.Provinces, i, min(i+1, len(c.base.Provinces)), b.Manifest.Provinces...)
-	b.Manifest.Number, b.Manifest.Provinces = c.base.Number+1, entries
-	c.base, p.Leaves = b.Manifest, nil
+	b.Manifest.Number = c.base.Number + 1
+	b.Manifest.Provinces = entries
+	c.base = b.Manifest
+	p.Leaves = nil
 	return b.Write(c.inbox)
 }
 
@@ -127,10 +131,14 @@ func (c *country) signHead(i int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.base.Provinces[i].Head = c.others[i].NextHead(now(), nil).Compact()
-	c.base.Number, c.base.Written = c.base.Number+1, now()
-	change, entry := c.base, c.base.Provinces[i]
+	c.base.Number = c.base.Number + 1
+	c.base.Written = now()
+	change := c.base
+	entry := c.base.Provinces[i]
 	entry.From = c.others[i].Tree.Size()
-	change.Base, change.National, change.Provinces = false, nil, []delta.Province{entry}
+	change.Base = false
+	change.National = nil
+	change.Provinces = []delta.Province{entry}
 	write := func(m *delta.Manifest) error {
 		return os.WriteFile(filepath.Join(c.inbox, m.Name()), m.Marshal(), 0o600)
 	}

@@ -99,7 +99,8 @@ func (m *mirrorRun) revokeOne(ctx context.Context, took *latencies) error {
 // idle measures the node's CPU time for an interval with the mirror alone, and for another with all followers.
 func (m *mirrorRun) idle(ctx context.Context) (err error) {
 	percent := func(ctx context.Context) (float64, error) {
-		used, start := processorTimeSince([]int{m.node.Process().Pid}), time.Now()
+		used := processorTimeSince([]int{m.node.Process().Pid})
+		start := time.Now()
 		err := delay.Sleep(ctx, m.interval)
 		return round(100*used().Seconds()/time.Since(start).Seconds(), 2), err
 	}

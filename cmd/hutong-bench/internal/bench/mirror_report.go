@@ -86,7 +86,8 @@ func (r *MirrorReport) judge() {
 	if r.CgroupMB > 0 { // a mirror that the kernel kills fails the run
 		atMost("mirror_rss_in_cgroup_mb", round(r.MirrorRSS*(1<<20)/1e6, 0), 512)
 	}
-	cold, busy := ratio(r.Cold.MirrorPerCPU, r.Cold.NodePerCPU), ratio(r.Busy.MirrorPerCPU, r.Busy.NodePerCPU)
+	cold := ratio(r.Cold.MirrorPerCPU, r.Cold.NodePerCPU)
+	busy := ratio(r.Busy.MirrorPerCPU, r.Busy.NodePerCPU)
 	aim("cold_rate_over_node", cold, "≥ 0.9", cold >= 0.9)
 	aim("busy_rate_over_node", busy, "≥ 0.9", busy >= 0.9)
 	atMost("revocation_max_ms", r.RevocationMax, 1000)

@@ -17,7 +17,8 @@ import (
 
 // runWith makes n run with a command line that stands for hutong.
 func runWith(n *localnet.Node, hutong ...string) {
-	n.Binary, n.Args = hutong[0], slices.Concat(hutong[1:], []string{"node", "run", "--config", n.ConfigFile})
+	n.Binary = hutong[0]
+	n.Args = slices.Concat(hutong[1:], []string{"node", "run", "--config", n.ConfigFile})
 }
 
 // idleNode starts a new node and gives it its own list. It waits for the other lists, restarts the node and leaves it running. It

@@ -24,7 +24,8 @@ func (x *sealing) pdfMaker(z bool) func(*trusttest.Authority) *document {
 		file := pdftest.Seal(panicOnFatal{}, blank, signing).Data
 		from, to := pdftest.Gap(file)
 		d := newDocument(string(file), signing.Value.Signer.Key)
-		d.hashed, d.undecided = slices.Concat(file[:from], file[to:]), verdict.FileStatusNotStated
+		d.hashed = slices.Concat(file[:from], file[to:])
+		d.undecided = verdict.FileStatusNotStated
 		return d
 	}
 }

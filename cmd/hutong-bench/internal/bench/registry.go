@@ -143,7 +143,8 @@ func (m *registryRun) throughput(ctx context.Context, senders []*trusttest.Autho
 
 // writeBulk writes half of the events in large batches and half in small ones, and then measures a running node's disk usage.
 func (m *registryRun) writeBulk(ctx context.Context) (err error) {
-	f, n := m.figures, m.options.Events
+	f := m.figures
+	n := m.options.Events
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -160,7 +161,8 @@ func (m *registryRun) writeBulk(ctx context.Context) (err error) {
 	dir := m.own.Nodes[0].DataDir()
 	all, err := diskBytes(dir)
 	state, stateErr := diskBytes(filepath.Join(dir, "state"))
-	f.BytesPerEvent, f.StateBytes = round(float64(all)/float64(n), 1), round(float64(state)/float64(n), 1)
+	f.BytesPerEvent = round(float64(all)/float64(n), 1)
+	f.StateBytes = round(float64(state)/float64(n), 1)
 	return errors.Join(err, stateErr)
 }
 
@@ -181,7 +183,8 @@ func (m *registryRun) waitCompactions(ctx context.Context) error {
 			return err
 		}
 		if !slices.Equal(debt, last) {
-			last, changed = debt, time.Now()
+			last = debt
+			changed = time.Now()
 		}
 	}
 	m.figures.Compactions = round(changed.Sub(start).Seconds(), 1)
@@ -201,7 +204,8 @@ func (m *registryRun) writeAlone(ctx context.Context) error {
 	}
 	defer os.Remove(file.Name())
 	defer file.Close()
-	block, pairs := make([]byte, 4096), min(300, m.options.Events/30)
+	block := make([]byte, 4096)
+	pairs := min(300, m.options.Events/30)
 	operated := m.writer.plan([]*trusttest.Authority{m.operated}, pairs, 1)
 	var fsync, byOperator, byAuthority latencies
 	for i, signed := range m.writer.plan(m.signers[:1], pairs, 1) {
@@ -226,13 +230,15 @@ func (m *registryRun) writeAlone(ctx context.Context) error {
 
 // writeSingles makes many writers commit up to 100 single events each, signed first by the operator and then by the writers themselves.
 func (m *registryRun) writeSingles(ctx context.Context) (err error) {
-	f, total := m.figures, manyWriters*min(100, m.options.Events/200)
+	f := m.figures
+	total := manyWriters * min(100, m.options.Events/200)
 	f.Singles, err = m.throughput(ctx, slices.Repeat([]*trusttest.Authority{m.operated}, manyWriters), total, 1)
 	if err != nil {
 		return err
 	}
 	f.AuthoritySingles, err = m.throughput(ctx, m.signers, total, 1)
-	f.Events, f.Leaves = int(m.writer.events.Load()), int(m.writer.leaves())
+	f.Events = int(m.writer.events.Load())
+	f.Leaves = int(m.writer.leaves())
 	return err
 }
 
@@ -241,7 +247,8 @@ func (m *registryRun) restart(ctx context.Context) error {
 	f := m.figures
 	for _, n := range m.own.Nodes {
 		usage := memoryOf(n.Process().Pid)
-		f.RSS, f.PeakRSS = max(f.RSS, mib(usage.resident)), max(f.PeakRSS, mib(usage.peak))
+		f.RSS = max(f.RSS, mib(usage.resident))
+		f.PeakRSS = max(f.PeakRSS, mib(usage.peak))
 	}
 	leader, err := m.own.WaitLeader(ctx)
 	if err != nil {
@@ -273,7 +280,8 @@ func (m *registryRun) snapshot(context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	f, before := &m.figures.SnapshotFigures, ownMemory().resident
+	f := &m.figures.SnapshotFigures
+	before := ownMemory().resident
 	start := time.Now()
 	if err := s.Sync(); err != nil {
 		return err
@@ -285,13 +293,16 @@ func (m *registryRun) snapshot(context.Context) (err error) {
 		return err
 	}
 	_, err = c.WriteTo(io.Discard)
-	f.Send, f.SentBytes, f.RSS = time.Since(start).Seconds(), c.Header().Size, mib(max(0, ownMemory().resident-before))
+	f.Send = time.Since(start).Seconds()
+	f.SentBytes = c.Header().Size
+	f.RSS = mib(max(0, ownMemory().resident-before))
 	return errors.Join(err, c.Remove())
 }
 
 // Print writes the report as a table of at most 80 columns.
 func (r *RegistryReport) Print(w io.Writer) {
-	f, q := r.Figures, r.Ratios
+	f := r.Figures
+	q := r.Ratios
 	fmt.Fprintf(w, "%-43s %9s %9s %7s %8s\n", "", "p50 µs", "p99 µs", "p50/×", "p99/×")
 	latency := func(what string, p50, p99, over50, over99 float64) {
 		fmt.Fprintf(w, "%-43s %9.0f %9.0f %7.1f %8.1f\n", what, p50, p99, over50, over99)

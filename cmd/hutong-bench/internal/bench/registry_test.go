@@ -36,7 +36,8 @@ func TestPlanNumbersEachSignersBatches(t *testing.T) {
 			t.Errorf("plan(%+v) made %d batches, want %d", c, len(all), c.batches)
 			continue
 		}
-		numbers, next := map[*trusttest.Authority]uint64{}, uint64(0)
+		numbers := map[*trusttest.Authority]uint64{}
+		next := uint64(0)
 		for _, p := range all {
 			numbers[p.by]++
 			if p.number != numbers[p.by] || p.first != next {

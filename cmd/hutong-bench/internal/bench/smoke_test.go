@@ -25,7 +25,8 @@ func TestFederationOfTwo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, q := report.Figures, report.Ratios
+	f := report.Figures
+	q := report.Ratios
 	for name, value := range map[string]float64{
 		"in_step_s":                f.InSync,
 		"everywhere_p99_ms_idle":   f.IdleP99,

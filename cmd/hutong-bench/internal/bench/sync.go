@@ -91,8 +91,11 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	configure := func(cfg *config.Config) {
-		cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(time.Second), config.Duration(10*time.Second)
-		cfg.Disk, cfg.Log.Level, cfg.API.Rate = config.Disk{}, "warn", config.Rate{PerSecond: 200, Burst: 400}
+		cfg.Cluster.RaftHeartbeat = config.Duration(time.Second)
+		cfg.Federation.Exchange = config.Duration(10 * time.Second)
+		cfg.Disk = config.Disk{}
+		cfg.Log.Level = "warn"
+		cfg.API.Rate = config.Rate{PerSecond: 200, Burst: 400}
 	}
 	home := nodetest.ClusterPlan{Province: sample.Code, Nodes: clusterNodes, TLS: true, SubjectKey: true, Authorities: grants("office-", 1), Configure: configure}
 	home.Authorities[0].Operated = true
@@ -113,7 +116,8 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 func (s *syncRun) requireHeartbeats(ctx context.Context) error {
 	l := s.Provinces[sample.Code].DraftList()
 	a := &l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == s.office.ID })]
-	a.StatusCoverage.Interval, a.Formats = 3600, append(slices.Clip(a.Formats), pdf.Format)
+	a.StatusCoverage.Interval = 3600
+	a.Formats = append(slices.Clip(a.Formats), pdf.Format)
 	return s.Publish(ctx, l)
 }
 
@@ -188,7 +192,9 @@ func (s *syncRun) serve(ctx context.Context, use func(pid int) error) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	lines, last, ready := bufio.NewScanner(stderr), "", false
+	lines := bufio.NewScanner(stderr)
+	last := ""
+	ready := false
 	for !ready && lines.Scan() {
 		last = lines.Text()
 		ready = strings.Contains(last, "following the source")
@@ -234,7 +240,8 @@ func (s *syncRun) follow(ctx context.Context) error {
 			}
 			times = append(times, milliseconds(time.Since(start)))
 		}
-		s.f.Everywhere, s.f.Slowest = median(times), slices.Max(times)
+		s.f.Everywhere = median(times)
+		s.f.Slowest = slices.Max(times)
 		return nil
 	})
 }
@@ -250,7 +257,8 @@ func (s *syncRun) compare(ctx context.Context) error {
 		s.Progress(stage)
 		start := time.Now()
 		err := s.serve(ctx, func(pid int) error {
-			s.f.CompareTime, s.f.CompareBytes = time.Since(start).Seconds(), max(s.f.CompareBytes, float64(memoryOf(pid).peak)/(1<<20))
+			s.f.CompareTime = time.Since(start).Seconds()
+			s.f.CompareBytes = max(s.f.CompareBytes, float64(memoryOf(pid).peak)/(1<<20))
 			s.Progress(fmt.Sprintf("%.1f s, and at most %.0f MiB so far", s.f.CompareTime, s.f.CompareBytes))
 			return nil
 		})

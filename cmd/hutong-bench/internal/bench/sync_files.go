@@ -22,14 +22,16 @@ func (s *syncRun) files(ctx context.Context) error {
 	var table strings.Builder
 	table.WriteString("file,status\n")
 	for i := range s.Files {
-		path, page := filepath.Join(s.Clusters[0].Dir, fmt.Sprint(i, ".pdf")), pdfbuild.Page{Lines: []string{fmt.Sprint(i)}, Padding: 1_300_000}
+		path := filepath.Join(s.Clusters[0].Dir, fmt.Sprint(i, ".pdf"))
+		page := pdfbuild.Page{Lines: []string{fmt.Sprint(i)}, Padding: 1_300_000}
 		err := os.WriteFile(path, pdftest.Seal(panicOnFatal{}, pdfbuild.New(page), signing).Data, 0o600)
 		if err != nil {
 			return err
 		}
 		fmt.Fprintf(&table, "%s,valid\n", path)
 	}
-	cmd, start := s.connector(ctx, "files", "-", "--whole"), time.Now()
+	cmd := s.connector(ctx, "files", "-", "--whole")
+	start := time.Now()
 	cmd.Stdin = strings.NewReader(table.String())
 	output, err := cmd.CombinedOutput()
 	if err != nil {

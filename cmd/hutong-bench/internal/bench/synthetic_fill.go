@@ -64,7 +64,8 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 			return err
 		})
 	}
-	tree, b := statuslog.NewTree(), g.store.NewBulkBatch()
+	tree := statuslog.NewTree()
+	b := g.store.NewBulkBatch()
 	add := func(s *statuslog.SignedBatch, put func(key, value []byte)) {
 		leaf := statuslog.Leaf{Position: tree.Size(), Recorded: s.Time, Signed: s.Raw}
 		raw := leaf.Marshal()
@@ -87,7 +88,8 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 	var events []statuslog.Event
 	for i := 0; i < len(g.good); i += revokedEvery { // all are of the first issuer
 		e := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusRevoked, Effective: now()}
-		e.Subject, g.revoked[g.good[i]] = statuslog.HandleSubject(g.good[i].handle[:]), true
+		e.Subject = statuslog.HandleSubject(g.good[i].handle[:])
+		g.revoked[g.good[i]] = true
 		b.Set(store.EventKey(sample.Code, uint8(e.Kind), e.Subject, g.Issuers[0].Code, g.leaves, uint32(len(events))), nil)
 		events = append(events, e)
 	}

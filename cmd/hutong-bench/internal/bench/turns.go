@@ -78,7 +78,8 @@ func (l *workload) turn(d time.Duration) error {
 				return err
 			}
 			now := time.Since(start)
-			w.took, last = append(w.took, now-last), now
+			w.took = append(w.took, now-last)
+			last = now
 		}
 		calls.Add(int64(len(w.took) - before))
 		return nil

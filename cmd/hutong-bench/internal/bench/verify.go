@@ -122,19 +122,30 @@ func (r *VerifyReport) measureCodes(ctx context.Context, s *fixture, h *server, 
 	if err := alternate(ctx, d, raw, verified, inProcess, overHTTP, oneKey, manyKeys, batch, batchHTTP); err != nil {
 		return err
 	}
-	f, q := &r.Figures, &r.Ratios
+	f := &r.Figures
+	q := &r.Ratios
 	f.Raw = raw.rate()
-	f.Signature, q.Signature = verified.rate(), verified.over(raw)
-	f.InProcess, q.InProcess = inProcess.rate(), inProcess.over(raw)
-	f.HTTP, q.HTTP = overHTTP.rate(), overHTTP.over(raw)
-	f.HTTPBatch, q.HTTPBatch = batchHTTP.rate(), batchHTTP.over(raw)
-	f.KnownKey, q.KnownKey = oneKey.rate(), oneKey.over(raw)
-	f.KnownKeys64, q.KnownKeys64 = manyKeys.rate(), manyKeys.over(raw)
-	f.Batch, q.Batch = batch.rate(), batch.over(raw)
+	f.Signature = verified.rate()
+	q.Signature = verified.over(raw)
+	f.InProcess = inProcess.rate()
+	q.InProcess = inProcess.over(raw)
+	f.HTTP = overHTTP.rate()
+	q.HTTP = overHTTP.over(raw)
+	f.HTTPBatch = batchHTTP.rate()
+	q.HTTPBatch = batchHTTP.over(raw)
+	f.KnownKey = oneKey.rate()
+	q.KnownKey = oneKey.over(raw)
+	f.KnownKeys64 = manyKeys.rate()
+	q.KnownKeys64 = manyKeys.over(raw)
+	f.Batch = batch.rate()
+	q.Batch = batch.over(raw)
 	f.InProcessP50, f.InProcessP99 = inProcess.latencies().percentiles(time.Microsecond, 0)
 	f.HTTPP50, f.HTTPP99 = overHTTP.latencies().percentiles(time.Microsecond, 0)
-	f.Clients, f.Issuers, f.Credentials = clients, issuers, credentials
-	f.StatusEvents, f.MessageBytes = statusEvents+2*credentials/reinstatedEvery+1, len(signatures[0].Message)
+	f.Clients = clients
+	f.Issuers = issuers
+	f.Credentials = credentials
+	f.StatusEvents = statusEvents + 2*credentials/reinstatedEvery + 1
+	f.MessageBytes = len(signatures[0].Message)
 	return k.checkTables()
 }
 

@@ -17,7 +17,8 @@ func TestMedian(t *testing.T) {
 			t.Errorf("median(%v) = %v, want %v", c.values, got, c.want)
 		}
 	}
-	a, b := &workload{rates: []float64{1, 20, 30}}, &workload{rates: []float64{2, 10, 10}}
+	a := &workload{rates: []float64{1, 20, 30}}
+	b := &workload{rates: []float64{2, 10, 10}}
 	if got := a.over(b); got != 2 {
 		t.Errorf("ratio = %v, want 2: the median of 0.5, 2 and 3", got)
 	}

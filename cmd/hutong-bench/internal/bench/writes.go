@@ -108,7 +108,8 @@ func (w *writer) send(ctx context.Context, c *client.Client, p *push) (err error
 	if err != nil {
 		return fmt.Errorf("pushing events of %s: %w", p.by.Code, err)
 	}
-	p.position, p.signed = r.Position, nil
+	p.position = r.Position
+	p.signed = nil
 	w.record(p)
 	return p.check(r)
 }

@@ -60,20 +60,25 @@ func (h *history) checkFreshness() (wrong []error) {
 		boot boot
 	}
 	var byIndex, known sizes
-	shown, acknowledged := map[process]sizes{}, map[process]sizes{}
+	shown := map[process]sizes{}
+	acknowledged := map[process]sizes{}
 	for _, w := range h.writes {
 		if w.outcome != done {
 			continue
 		}
-		p, s := process{w.node, w.boot}, sizeAt{int64(w.ret), w.receipt.position + 1}
-		byIndex, known = append(byIndex, sizeAt{int64(w.receipt.index), s.size}), append(known, s)
+		p := process{w.node, w.boot}
+		s := sizeAt{int64(w.ret), w.receipt.position + 1}
+		byIndex = append(byIndex, sizeAt{int64(w.receipt.index), s.size})
+		known = append(known, s)
 		if w.ret-w.call < applyWait {
 			acknowledged[p] = append(acknowledged[p], s)
 		}
 	}
 	for _, r := range h.reads {
-		p, s := process{r.node, r.boot}, sizeAt{int64(r.ret), r.size}
-		known, shown[p] = append(known, s), append(shown[p], s)
+		p := process{r.node, r.boot}
+		s := sizeAt{int64(r.ret), r.size}
+		known = append(known, s)
+		shown[p] = append(shown[p], s)
 	}
 	byIndex.accumulate()
 	known.accumulate()
@@ -82,7 +87,8 @@ func (h *history) checkFreshness() (wrong []error) {
 		acknowledged[p].accumulate()
 	}
 	for _, r := range h.reads {
-		p, call := process{r.node, r.boot}, int64(r.call)
+		p := process{r.node, r.boot}
+		call := int64(r.call)
 		if want := byIndex.before(int64(r.applied) + 1); r.size < want {
 			wrong = append(wrong, fmt.Errorf("node %d has applied %d and shows %d batches, want %d", r.node+1, r.applied, r.size, want))
 		}

@@ -66,7 +66,8 @@ func findings(h *history, e finalLog) []error {
 
 // grow appends a batch to the log.
 func (e *finalLog) grow(b batch) {
-	e.batches, e.roots = append(e.batches, b), append(e.roots, root(byte(len(e.roots))))
+	e.batches = append(e.batches, b)
+	e.roots = append(e.roots, root(byte(len(e.roots))))
 }
 
 func TestCheckPasses(t *testing.T) {
@@ -103,7 +104,8 @@ func TestCheckFinds(t *testing.T) {
 		{"an event of a write is missing in the shared batch", func(h *history, e *finalLog) { e.batches[1].handles = []handle{{7}, {2}} }, "is lost"},
 		{"a write is missing in the shared batch", func(h *history, e *finalLog) { e.batches[1].handles = []handle{{7}, {7, 1}} }, "is lost"},
 		{"a write of unknown outcome is there in part", func(h *history, e *finalLog) {
-			h.writes[8].outcome, h.writes[8].receipt = unknown, receipt{}
+			h.writes[8].outcome = unknown
+			h.writes[8].receipt = receipt{}
 			e.batches[3].handles = e.batches[3].handles[:1]
 			h.reads = h.reads[:5]
 		}, "and not event 08010000"},
@@ -115,51 +117,64 @@ func TestCheckFinds(t *testing.T) {
 			e.batches = append(e.batches[:2:2], e.batches[3:]...)
 		}, "in a batch that an authority signed"},
 		{"a write joins a batch that was answered before it began", func(h *history, e *finalLog) {
-			h.writes[7].call, h.writes[7].ret = 15, 16
+			h.writes[7].call = 15
+			h.writes[7].ret = 16
 		}, "after another one in its batch returned"},
 		{"a batch that an authority signed is shared", func(h *history, e *finalLog) {
-			h.writes[8].number, h.writes[7].number = 1, 1
+			h.writes[8].number = 1
+			h.writes[7].number = 1
 		}, "the digest 01010000"},
 		{"the number of the cluster's batches has a gap", func(h *history, e *finalLog) {
-			h.writes[8].receipt.number, e.batches[3].number = 3, 3
+			h.writes[8].receipt.number = 3
+			e.batches[3].number = 3
 		}, "not linearizable"},
 		{"a repetition gets another receipt", func(h *history, e *finalLog) { h.writes[6].receipt.recorded++ }, "write 01000000 belongs to"},
 		{"writes in one batch get other receipts", func(h *history, e *finalLog) { h.writes[7].receipt.number++ }, "batch 01010000"},
 		{"a position is given twice", func(h *history, e *finalLog) { h.writes[8].receipt.position = 0 }, "position 0 belongs to"},
 		{"a number is given twice", func(h *history, e *finalLog) {
 			w := h.writes[0]
-			w.handle, w.receipt.position, w.receipt.digest = handle{3}, 2, trust.Digest{9}
+			w.handle = handle{3}
+			w.receipt.position = 2
+			w.receipt.digest = trust.Digest{9}
 			h.writes = append(h.writes, w)
 		}, "number {"},
 		{"the wrong expected number", func(h *history, e *finalLog) {
 			h.writes[4].expected = 2
-			h.writes[4].call, h.writes[4].ret = 15, 16
+			h.writes[4].call = 15
+			h.writes[4].ret = 16
 			h.writes[2].outcome = done
 			h.writes[2].receipt = receipt{number: 2, position: 2, index: 12, digest: e.batches[2].digest}
 		}, "not linearizable"},
 		{"a later write is ordered before an earlier one", func(h *history, e *finalLog) {
-			h.writes[0].call, h.writes[0].ret = 20, 21
+			h.writes[0].call = 20
+			h.writes[0].ret = 21
 			h.writes[6] = h.writes[7]
 			h.reads = h.reads[:4]
 		}, "not linearizable"},
 		{"two logs of one size", func(h *history, e *finalLog) { h.reads[2].root = trust.Digest{9} }, "those of the log have"},
 		{"a node shows more than there is", func(h *history, e *finalLog) { h.reads[3].size = 5 }, "in the end there are 4"},
 		{"a linearizable read is older than an acknowledged write", func(h *history, e *finalLog) {
-			h.reads[4].call, h.reads[4].ret = 19, 20
+			h.reads[4].call = 19
+			h.reads[4].ret = 20
 		}, "linearizable read"},
 		{"a linearizable read is older than another node's answer", func(h *history, e *finalLog) {
-			h.reads[4].size, h.reads[4].root = 2, root(2)
+			h.reads[4].size = 2
+			h.reads[4].root = root(2)
 			h.writes[2].outcome = unknown
 			h.reads[3].ret = 14
 			h.reads[3].call = 13
 		}, "linearizable read"},
 		{"a node hides what its log holds", func(h *history, e *finalLog) { h.reads[0].present = false }, "present false"},
-		{"a node shows what its log does not hold", func(h *history, e *finalLog) { h.reads[3].present, h.reads[3].times = true, 1 }, "present true"},
+		{"a node shows what its log does not hold", func(h *history, e *finalLog) {
+			h.reads[3].present = true
+			h.reads[3].times = 1
+		}, "present true"},
 		{"a node shows an event twice", func(h *history, e *finalLog) { h.reads[0].times = 2 }, "2 times"},
 		{"a node has applied an index and lacks its write", func(h *history, e *finalLog) { h.reads[2].applied = 11 }, "has applied 11"},
 		{"a node goes back", func(h *history, e *finalLog) {
 			h.reads = append(h.reads, read{node: 1, boot: 1, call: 7, ret: 8, handle: handle{4}, applied: 10, size: 1, root: root(1)})
-			h.writes[1].node, h.writes[7].node = 0, 0
+			h.writes[1].node = 0
+			h.writes[7].node = 0
 		}, "without a restart"},
 		{"a node forgets what it acknowledged", func(h *history, e *finalLog) {
 			h.reads = append(h.reads, read{node: 0, boot: 1, call: 3, ret: 5, handle: handle{4}, root: root(0)})
@@ -189,16 +204,19 @@ func TestRestartedNodeMayShowLess(t *testing.T) {
 func TestUnknownOutcomeMayTakeEffectLate(t *testing.T) {
 	h, e := sample()
 	for i, at := range map[int]time.Duration{1: 30, 7: 30, 8: 60} {
-		h.writes[i].call, h.writes[i].ret = at, at+1
+		h.writes[i].call = at
+		h.writes[i].ret = at + 1
 	}
 	h.writes[2].ret = 6
 	h.writes[6].outcome = nothing
 	h.reads = nil
-	h.writes[4].call, h.writes[4].ret = 40, 41
+	h.writes[4].call = 40
+	h.writes[4].ret = 41
 	if wrong := findings(h, e); len(wrong) > 0 {
 		t.Errorf("check(effect after the call) = %v, want nothing", wrong)
 	}
-	h.writes[2].call, h.writes[2].ret = 50, 51
+	h.writes[2].call = 50
+	h.writes[2].ret = 51
 	if wrong := findings(h, e); len(wrong) == 0 {
 		t.Error("check(effect before the call) = nothing, want a finding: a refusal had counted it")
 	}

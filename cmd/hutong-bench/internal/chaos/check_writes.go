@@ -14,8 +14,10 @@ func (h *history) checkReceipts() (wrong []error) {
 		authority string
 		number    uint64
 	}
-	byHandle, byDigest := map[handle]receipt{}, map[trust.Digest]receipt{}
-	byPosition, byPlace := map[uint64]trust.Digest{}, map[place]trust.Digest{}
+	byHandle := map[handle]receipt{}
+	byDigest := map[trust.Digest]receipt{}
+	byPosition := map[uint64]trust.Digest{}
+	byPlace := map[place]trust.Digest{}
 	signer := map[trust.Digest]handle{}
 	for _, w := range h.writes {
 		if w.outcome != done {

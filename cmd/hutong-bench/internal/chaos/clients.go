@@ -135,7 +135,10 @@ func (c *caller) call(ctx context.Context, w write, post func(context.Context, *
 	ctx, cancel := context.WithTimeout(ctx, callWithin)
 	defer cancel()
 	n := c.anyNode()
-	w.client, w.node, w.boot, w.call = c.number, n.number, n.boot(), c.history.now()
+	w.client = c.number
+	w.node = n.number
+	w.boot = n.boot()
+	w.call = c.history.now()
 	r, err := post(ctx, n.Client)
 	w.ret = c.history.now()
 	if err != nil {
@@ -143,7 +146,8 @@ func (c *caller) call(ctx context.Context, w write, post func(context.Context, *
 		w.why = err.Error()
 		c.history.noteError(err)
 	} else {
-		w.outcome, w.receipt = done, receipt{number: r.Number, position: r.Position, recorded: r.Recorded, index: r.Index, digest: r.Digest}
+		w.outcome = done
+		w.receipt = receipt{number: r.Number, position: r.Position, recorded: r.Recorded, index: r.Index, digest: r.Digest}
 		if w.boot == n.boot() {
 			n.shown.raise(r.Position + 1)
 		}
@@ -179,12 +183,14 @@ func (c *caller) read(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, callWithin)
 	defer cancel()
 	n := c.anyNode()
-	r, freshness := c.history.beginRead(n, h), client.Local()
+	r := c.history.beginRead(n, h)
+	freshness := client.Local()
 	var p api.ProvinceState
 	var err error
 	switch c.rng.IntN(4) {
 	case 0, 1:
-		r.linear, freshness = true, client.Linearizable()
+		r.linear = true
+		freshness = client.Linearizable()
 	case 2:
 		if r.applied = c.index.Load(); r.applied > 0 {
 			freshness = client.AtIndex(r.applied)

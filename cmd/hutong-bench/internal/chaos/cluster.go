@@ -56,14 +56,17 @@ type node struct {
 
 // start creates the province, starts its nodes and publishes the lists. The caller must call close, even if start fails.
 func (c *cluster) start(ctx context.Context) (err error) {
-	o, types := c.options, []string{"11100000000013127D001"} // 居民身份证
+	// 居民身份证
+	o := c.options
+	types := []string{"11100000000013127D001"}
 	plan := nodetest.ClusterPlan{
 		Province:    code,
 		Nodes:       nodes,
 		TLS:         true,
 		Authorities: []trusttest.Grant{{ID: "issuer-1", Types: types}, {ID: "issuer-2", Types: types, Operated: true}},
 		Configure: func(cfg *config.Config) {
-			cfg.Cluster.RaftHeartbeat, cfg.Federation.Exchange = config.Duration(raftHeartbeat), config.Duration(10*time.Second)
+			cfg.Cluster.RaftHeartbeat = config.Duration(raftHeartbeat)
+			cfg.Federation.Exchange = config.Duration(10 * time.Second)
 			cfg.Disk = config.Disk{ReserveMiB: new(reserveMiB)}
 		},
 	}
@@ -82,7 +85,8 @@ func (c *cluster) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	c.signer, c.operated = c.Provinces[code].Authorities[0], c.Provinces[code].Authorities[1]
+	c.signer = c.Provinces[code].Authorities[0]
+	c.operated = c.Provinces[code].Authorities[1]
 	for i, n := range c.Nodes() {
 		c.nodes = append(c.nodes, &node{Node: n, number: i})
 		if o.Cuts {

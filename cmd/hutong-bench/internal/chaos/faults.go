@@ -113,7 +113,8 @@ func (t *injector) signal(ctx context.Context) error {
 		return nil
 	}
 	defer n.busy.Unlock()
-	kind, terminate := []fault{kill, kill, freeze, freeze, freeze, stop}[t.rng.IntN(6)], n.Kill
+	kind := []fault{kill, kill, freeze, freeze, freeze, stop}[t.rng.IntN(6)]
+	terminate := n.Kill
 	switch kind {
 	case freeze:
 		return t.freeze(ctx, n, leads)
@@ -181,7 +182,8 @@ func (t *injector) restart(ctx context.Context, n *node) error {
 	if err := n.start(); err != nil {
 		return err
 	}
-	boot, start := n.boot(), time.Now()
+	boot := n.boot()
+	start := time.Now()
 	t.faultStats.pending.Go(func() {
 		poll(ctx, 2*time.Millisecond, math.MaxInt64, func() bool { return n.boot() != boot || n.Ready(ctx) == nil })
 		took := time.Since(start)

@@ -29,8 +29,10 @@ var (
 )
 
 const (
-	shortRun, shortFaults = 20 * time.Second, 25
-	longRun, longFaults   = 25 * time.Second, 20
+	shortRun    = 20 * time.Second
+	shortFaults = 25
+	longRun     = 25 * time.Second
+	longFaults  = 20
 )
 
 // TestMain runs a node with an adjustable clock if the test binary is started with `node run --config FILE`.
@@ -72,9 +74,12 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 	}
 	o := Options{Binary: tier.Program(t), Seed: *seed, For: shortRun, Faults: shortFaults, Dense: true}
 	if *long > 0 {
-		o.For, o.Faults, o.Dense = longRun, longFaults, false
+		o.For = longRun
+		o.Faults = longFaults
+		o.Dense = false
 	}
-	o.Cuts, o.FullDisk = may(t, "CUT THE NETWORK", tryLab), may(t, "FILL A DISK", tryMount)
+	o.Cuts = may(t, "CUT THE NETWORK", tryLab)
+	o.FullDisk = may(t, "FILL A DISK", tryMount)
 	slowDisks := may(t, "SLOW A DISK", tryTrace)
 	start := time.Now()
 	for runs := 0; (*long > 0 && time.Since(start) < *long) || (*long == 0 && runs < shortRuns); runs++ {
@@ -86,7 +91,9 @@ func runSeeds(t *testing.T, shortRuns int) (total int, allKinds bool) {
 		if *long > 0 {
 			o.Dense = o.Seed/4%2 == 1
 		}
-		o.Clocks, o.Liar, o.Restore = "", o.Seed%4 == 2, o.Seed%4 == 3
+		o.Clocks = ""
+		o.Liar = o.Seed%4 == 2
+		o.Restore = o.Seed%4 == 3
 		o.SlowDisk = slowDisks && o.Seed%2 == 0
 		if o.Seed%4 == 1 {
 			o.Clocks = self

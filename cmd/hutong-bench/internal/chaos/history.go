@@ -112,9 +112,13 @@ func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness cl
 	if err != nil || r.boot != n.boot() {
 		return cmp.Or(err, errors.New("the node restarted during the read"))
 	}
-	r.ret, r.size, r.root, r.times = h.now(), s.Log.Size, s.Log.Root, len(s.Statuses)
+	r.ret = h.now()
+	r.size = s.Log.Size
+	r.root = s.Log.Root
+	r.times = len(s.Statuses)
 	if r.times > 0 {
-		r.present, r.position = true, s.Statuses[0].Position.Position
+		r.present = true
+		r.position = s.Statuses[0].Position.Position
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -48,16 +48,22 @@ const (
 
 // Connection purposes and handshake results, as in consensus/internal/members/handshake.go.
 const (
-	forCheck, forCall         = 2, 3
-	welcome, stranger         = 0, 2
-	removed, wiped, elsewhere = 3, 4, 6 // all results in this range are fatal
+	forCheck = 2
+	forCall  = 3
+	welcome  = 0
+	stranger = 2
+	// all results in this range are fatal
+	removed   = 3
+	wiped     = 4
+	elsewhere = 6
 )
 
 // newLiar takes over the address of a node that has not been started, and moves the node's listener.
 func newLiar(c *cluster, n *node) (*liar, error) {
 	l := &liar{cluster: c, node: n, certificates: map[string]*tls.Certificate{}}
 	for _, member := range c.nodes {
-		id, paths := member.Config.Node, member.Config.Cluster.TLS
+		id := member.Config.Node
+		paths := member.Config.Cluster.TLS
 		files, err := clustertls.Open(clustertls.Config{
 			Province:    code,
 			Node:        id,
@@ -146,7 +152,8 @@ func (l *liar) relay(raw net.Conn) error {
 
 // relayCalls proxies calls and their responses, one at a time.
 func (l *liar) relayCalls(peer, backend net.Conn) error {
-	requests, responses := bufio.NewReader(peer), bufio.NewReader(backend)
+	requests := bufio.NewReader(peer)
+	responses := bufio.NewReader(backend)
 	for {
 		req, err := http.ReadRequest(requests)
 		if err != nil {
@@ -173,7 +180,8 @@ func (l *liar) relayCalls(peer, backend net.Conn) error {
 		if l.lying.Load() && resp.StatusCode == http.StatusOK {
 			body = l.falsify(req.URL.Path, body)
 		}
-		resp.Body, resp.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+		resp.Body = io.NopCloser(bytes.NewReader(body))
+		resp.ContentLength = int64(len(body))
 		if err := resp.Write(peer); err != nil {
 			return err
 		}
@@ -228,7 +236,8 @@ func (l *liar) relayHandshake(peer, backend net.Conn) (purpose, result uint64, e
 	f.read(backend, &last)
 	result = last.Code
 	if f.err == nil && first.Purpose == forCheck && l.lying.Load() {
-		last.Code, last.Text = removed+rand.Uint64N(elsewhere-removed+1), "a lie"
+		last.Code = removed + rand.Uint64N(elsewhere-removed+1)
+		last.Text = "a lie"
 		l.told.Add(1)
 	}
 	f.write(peer, last)

@@ -26,7 +26,13 @@ import (
 const protocolVersion = 1
 
 // Numbers of forwarded requests; see consensus/requests.go.
-const askBatch, askEvents, askRemove, askRegister, askCommitIndex = 3, 20, 43, 60, 61
+const (
+	askBatch       = 3
+	askEvents      = 20
+	askRemove      = 43
+	askRegister    = 60
+	askCommitIndex = 61
+)
 
 // A hello is the first message of a handshake, as in consensus/internal/members/handshake.go.
 type hello struct {
@@ -154,7 +160,8 @@ func (r rejection) Error() string { return fmt.Sprintf("handshake result %d", ui
 
 // connect performs a handshake with n. It claims to be a new process each time.
 func (l *liar) connect(n *node, g hello) (net.Conn, error) {
-	g.Process, g.Nonce = newHandle(), newHandle()
+	g.Process = newHandle()
+	g.Nonce = newHandle()
 	conn, err := l.dial(n.member().Address, l.node.Config.Node)
 	if err != nil {
 		return nil, err

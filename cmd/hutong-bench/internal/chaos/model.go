@@ -47,7 +47,8 @@ func model() porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return &log{counts: map[string]uint64{}} },
 		Step: func(state, _, output any) (bool, any) {
-			l, w := state.(*log), output.(write)
+			l := state.(*log)
+			w := output.(write)
 			switch w.outcome {
 			case done, unknown: // an unknown write has its receipt from the final log
 				return step(l, w)
@@ -97,11 +98,13 @@ func operations(writes []write, positions map[handle]receipt) []porcupine.Operat
 			if !found {
 				continue
 			}
-			w.receipt, ret = final, math.MaxInt64
+			w.receipt = final
+			ret = math.MaxInt64
 		}
 		if w.operated() {
 			if i, seen := shared[w.receipt.position]; seen {
-				all[i].Call, all[i].Return = max(all[i].Call, int64(w.call)), min(all[i].Return, int64(ret))
+				all[i].Call = max(all[i].Call, int64(w.call))
+				all[i].Return = min(all[i].Return, int64(ret))
 				continue
 			}
 			shared[w.receipt.position] = len(all)

@@ -16,10 +16,12 @@ func (t *injector) disrupt(ctx context.Context) error {
 	var in, out []direction
 	for _, other := range t.nodes {
 		if other != n {
-			in, out = append(in, direction{other, n}), append(out, direction{n, other})
+			in = append(in, direction{other, n})
+			out = append(out, direction{n, other})
 		}
 	}
-	link, affected := netlab.Link{Cut: true}, slices.Concat(in, out)
+	link := netlab.Link{Cut: true}
+	affected := slices.Concat(in, out)
 	switch kind {
 	case split:
 		i := t.rng.IntN(len(in))
@@ -31,7 +33,9 @@ func (t *injector) disrupt(ctx context.Context) error {
 	case narrow:
 		link = netlab.Link{Rate: 10_000_000}
 	case lossy:
-		affected, leads = nil, false // it does not target a node
+		// it does not target a node
+		affected = nil
+		leads = false
 		t.lab.SetAll(netlab.Link{Loss: 0.05})
 	}
 	for _, d := range affected {

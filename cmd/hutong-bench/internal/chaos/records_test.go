@@ -64,7 +64,8 @@ func TestRecords(t *testing.T) {
 				address = strings.Replace(database.Address, ":"+servers.DatabasePassword, "", 1) + "?passfile=" + passfile
 			}
 			plan.Configure = func(c *config.Config) {
-				c.Cluster.ID, c.Records.Postgres = strings.Repeat("ab", 32), address
+				c.Cluster.ID = strings.Repeat("ab", 32)
+				c.Records.Postgres = address
 			}
 			f, err := nodetest.New(nodetest.Plan{Dir: t.TempDir(), Binary: tier.Program(t), Clusters: []nodetest.ClusterPlan{plan}})
 			r := &recordsTrial{Federation: f, t: t, database: database}
@@ -78,7 +79,8 @@ func TestRecords(t *testing.T) {
 }
 
 func (r *recordsTrial) play() {
-	ctx, database := r.t.Context(), r.database
+	ctx := r.t.Context()
+	database := r.database
 	for i := range nodes {
 		r.replace(i)
 	}
@@ -147,14 +149,20 @@ func (r *recordsTrial) verify(n *localnet.Node, risky bool) {
 
 // replace adds a node with an empty disk, and removes node i right after its last verdicts.
 func (r *recordsTrial) replace(i int) {
-	old, other := r.Nodes()[i], r.Nodes()[(i+1)%nodes]
+	old := r.Nodes()[i]
+	other := r.Nodes()[(i+1)%nodes]
 	ports, err := freeports.Take(3)
 	r.must(err)
 	dir := r.t.TempDir()
 	n := &localnet.Node{Name: old.Name + "b", ConfigFile: filepath.Join(dir, config.File), Config: old.Config, Settings: old.Settings, Binary: old.Binary, Env: old.Env}
-	c, self := &n.Config, config.Member{ID: old.Config.Node + "b", Address: fmt.Sprint("127.0.0.1:", ports[0]), Joined: true}
-	c.Node, c.DataDir, c.API.Listen = self.ID, c.DataDir+"b", fmt.Sprint("127.0.0.1:", ports[1])
-	c.Cluster.Bootstrap, c.Cluster.Listen, c.Cluster.Members = false, "", []config.Member{self}
+	c := &n.Config
+	self := config.Member{ID: old.Config.Node + "b", Address: fmt.Sprint("127.0.0.1:", ports[0]), Joined: true}
+	c.Node = self.ID
+	c.DataDir = c.DataDir + "b"
+	c.API.Listen = fmt.Sprint("127.0.0.1:", ports[1])
+	c.Cluster.Bootstrap = false
+	c.Cluster.Listen = ""
+	c.Cluster.Members = []config.Member{self}
 	c.Federation.Listen = fmt.Sprint("127.0.0.1:", ports[2])
 	c.Federation.Identity = filepath.Join(dir, config.PeerKey)
 	_, err = keyfile.NewIdentity(c.Federation.Identity, c.Node, nodetest.Protector)

@@ -31,7 +31,8 @@ type savedBackup struct {
 func (t *injector) save(ctx context.Context, after time.Duration) {
 	_ = delay.Sleep(ctx, after) // the loop checks ctx
 	for attempt := 0; t.saved.file == "" && sleep(ctx, t.rng, 5, 50); attempt++ {
-		n, file := t.nodes[t.rng.IntN(nodes)], filepath.Join(t.options.Dir, fmt.Sprint(attempt, ".backup"))
+		n := t.nodes[t.rng.IntN(nodes)]
+		file := filepath.Join(t.options.Dir, fmt.Sprint(attempt, ".backup"))
 		p, _, err := n.ProvinceState(ctx, code)
 		if err != nil {
 			continue
@@ -63,12 +64,14 @@ func (c *cluster) restore(ctx context.Context, e finalLog) error {
 	}
 	var members []string
 	for _, n := range c.nodes {
-		ip, m := "127.0.0.2", n.member()
+		ip := "127.0.0.2"
+		m := n.member()
 		if c.lab != nil {
 			n.host = c.lab.Host(n.host.Number + nodes)
 			ip = netlab.IP(n.host.Number)
 		}
-		m.Address, n.Config.Federation.Listen = withIP(m.Address, ip), withIP(n.Config.Federation.Listen, ip)
+		m.Address = withIP(m.Address, ip)
+		n.Config.Federation.Listen = withIP(n.Config.Federation.Listen, ip)
 		n.Config.Cluster.Listen = "" // no longer behind a liar
 		members = append(members, m.ID+"="+m.Address)
 	}
@@ -110,7 +113,8 @@ func (b *savedBackup) inspect() error {
 		return fmt.Errorf("%w: %w", ErrWrong, err)
 	}
 	if p := view.Provinces[code]; p != nil {
-		b.size, b.root = p.Log.Size, p.Log.Root
+		b.size = p.Log.Size
+		b.root = p.Log.Root
 	}
 	return nil
 }
@@ -127,7 +131,10 @@ func (h *history) after(e finalLog, b savedBackup) *history {
 		}
 		taken[w.handle] = true
 		r.index = b.index
-		w.outcome, w.receipt, w.why, w.boot = done, r, "", 0
+		w.outcome = done
+		w.receipt = r
+		w.why = ""
+		w.boot = 0
 		w.call = 2 * (time.Duration(r.position) - time.Duration(b.size)) // sequential, before time 0
 		w.ret = w.call + 1
 		next.writes = append(next.writes, w)

@@ -44,7 +44,9 @@ type Options struct {
 }
 
 const (
-	signers, operatedWriters, readers = 3, 4, 4
+	signers         = 3
+	operatedWriters = 4
+	readers         = 4
 
 	calm       = time.Second // of load before the first fault and after the last
 	warmWithin = 20 * time.Second
@@ -119,7 +121,10 @@ func Run(ctx context.Context, o Options) (report Report, err error) {
 		}
 		h = h.after(e, c.saved)
 		report.Faults[string(loss)]++
-		o.Restore, o.FullDisk, o.Liar = false, false, false // the small disk and the liar stay on the old machines
+		// the small disk and the liar stay on the old machines
+		o.Restore = false
+		o.FullDisk = false
+		o.Liar = false
 	}
 	if _, err := c.play(ctx, o, h, &report); err != nil {
 		return report, err
@@ -199,9 +204,11 @@ func (c *cluster) drive(ctx context.Context, o Options, h *history, t *faultStat
 func (c *cluster) inject(ctx context.Context, o Options, h *history, t *faultStats) error {
 	ctx, cancel := context.WithCancel(ctx)
 	group, ctx := errgroup.WithContext(ctx)
-	pause, last := 900, 1800
+	pause := 900
+	last := 1800
 	if o.Dense {
-		pause, last = 150, 650
+		pause = 150
+		last = 650
 	}
 	newInjector := func(stream int) *injector { return &injector{c, h, t, source(o.Seed, stream), pause, last} }
 	for i, f := range []struct {

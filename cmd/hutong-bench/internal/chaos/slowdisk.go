@@ -26,7 +26,8 @@ func (t *injector) slowDisk(ctx context.Context) error {
 	strace := exec.Command("strace", "-f", "-qq", "-p", strconv.Itoa(n.Process().Pid), "-e", "signal=none", "-e", "trace=fsync,fdatasync",
 		"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()))
 	// At its start strace forks a child that probes the kernel. An early signal must end that too, or Wait never sees the end of the trace.
-	strace.Stderr, strace.SysProcAttr = &trace, &syscall.SysProcAttr{Setpgid: true}
+	strace.Stderr = &trace
+	strace.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := strace.Start(); err != nil {
 		return fmt.Errorf("slowing the disk of node %s: %w", n.Name, err)
 	}

@@ -92,7 +92,8 @@ func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 	c.run("province anchor import --interval 0 --dir %[1]s %[1]s-issuer/issuer.json --type %s", code, licence)
 	token := c.run("province access add police --out - --dir %s --authority %s", code, uscc)
 	for i, host := range hosts {
-		file, url := c.install(code, i+1), fmt.Sprintf("http://%s:8100", IP(host))
+		file := c.install(code, i+1)
+		url := fmt.Sprintf("http://%s:8100", IP(host))
 		nodes = append(nodes, &machine{Node: c.startNode(host, file), host: host, url: url, only: c.client(url, client.Config{})})
 	}
 	c.eventually("a leader of "+code, func(context.Context) error {
@@ -109,10 +110,12 @@ func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 // The very last mirror follows only a directory, which a faulty gate copies from the one before. No mirror gets a passphrase.
 func (c *country) startMirrors() {
 	pin := trusttest.Must(settings.Parse(trusttest.Must(os.ReadFile(c.nodes[0].ConfigFile)))).NationalPin
-	outside, inside := filepath.Join(c.dir, "outside"), filepath.Join(c.dir, "inside")
+	outside := filepath.Join(c.dir, "outside")
+	inside := filepath.Join(c.dir, "inside")
 	c.startGate(outside, inside)
 	for i := range mirrors {
-		name, host := filepath.Join(c.dir, fmt.Sprint("mirror-", i)), clientHost+1+i
+		name := filepath.Join(c.dir, fmt.Sprint("mirror-", i))
+		host := clientHost + 1 + i
 		m := &machine{host: host, url: "http://" + IP(host) + ":8201", region: fmt.Sprint(310101 + i)}
 		args := []string{"node", "run", "--national", pin, "--dir", name, "--listen", IP(host) + ":8201", "--region", m.region}
 		switch {
@@ -128,7 +131,8 @@ func (c *country) startMirrors() {
 		if i == mirrors-2 {
 			args = append(args, "--publish", outside)
 		}
-		m.Node, m.only = &localnet.Node{Name: filepath.Base(name), ConfigFile: name, Binary: c.binary, Args: args}, c.client(m.url, client.Config{})
+		m.Node = &localnet.Node{Name: filepath.Base(name), ConfigFile: name, Binary: c.binary, Args: args}
+		m.only = c.client(m.url, client.Config{})
 		c.mirrors = append(c.mirrors, m)
 		c.start(m)
 		c.t.Cleanup(func() {

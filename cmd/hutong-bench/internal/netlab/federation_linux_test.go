@@ -157,7 +157,9 @@ func (f *federation) eventEverywhere() {
 // All provinces converge after a partial network partition, after slow, lossy and one-way links, and after a province was isolated.
 func TestFederationOnBadNetworks(t *testing.T) {
 	f := build(t)
-	a, b, d := f.sites[0], f.sites[1], f.sites[3]
+	a := f.sites[0]
+	b := f.sites[1]
+	d := f.sites[3]
 	f.eventEverywhere()
 	f.converge("on a good network")
 

@@ -51,9 +51,11 @@ func newBed(t *testing.T, hosts int) *bed {
 // try runs a command on a host and returns its standard output.
 func (b *bed) try(host int, args ...string) (string, error) {
 	cmd := exec.Command(b.binary, args...)
-	cmd.Dir, cmd.Env = b.dir, append(os.Environ(), passphrase, "HUTONG_TOKEN="+b.token)
+	cmd.Dir = b.dir
+	cmd.Env = append(os.Environ(), passphrase, "HUTONG_TOKEN="+b.token)
 	var stdout, stderr strings.Builder
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	if err := b.lab.Host(host).Do(cmd.Run); err != nil {
 		return "", fmt.Errorf("hutong %s on host %d: %w: %s%s", strings.Join(args, " "), host, err, &stderr, &stdout)
 	}
@@ -89,7 +91,8 @@ func (b *bed) startNode(host int, configFile string) *localnet.Node {
 // keys with a passphrase file beside its directory.
 func (b *bed) install(province string, i int) string {
 	b.t.Helper()
-	name, dir := fmt.Sprint("node-", i), filepath.Join(b.dir, province)
+	name := fmt.Sprint("node-", i)
+	dir := filepath.Join(b.dir, province)
 	secret := filepath.Join(dir, "passphrase")
 	b.on(1, "province", "pack", "--dir", province, name, "--node-passphrase-file", secret)
 	packed, err := bundle.Open(filepath.Join(dir, name+".tar"))

@@ -27,7 +27,8 @@ import (
 func TestSixteenMirrors(t *testing.T) {
 	c := newCountry(t)
 	d := newDrill(c)
-	m, behindGate := c.mirrors, c.mirrors[mirrors-1]
+	m := c.mirrors
+	behindGate := c.mirrors[mirrors-1]
 	d.settle()
 	stop := d.startClients(m[0], m[3], m[6], behindGate)
 
@@ -56,7 +57,8 @@ func TestSixteenMirrors(t *testing.T) {
 	c.lab.SetAll(Link{})
 	d.settle()
 
-	last, others := m[9], slices.Concat(m[:9], m[10:])
+	last := m[9]
+	others := slices.Concat(m[:9], m[10:])
 	d.phase("one mirror is left", func() {
 		c.kill(others...)
 		c.kill(c.nodes...)
@@ -101,7 +103,8 @@ type drill struct {
 }
 
 func newDrill(c *country) *drill {
-	d, now := &drill{country: c}, trust.TimeOf(time.Now())
+	d := &drill{country: c}
+	now := trust.TimeOf(time.Now())
 	for range 6 {
 		for _, by := range c.issuers {
 			text, handle, err := by.Issue(authority.Claims{Type: licence, Issued: now, Expires: now.Add(24 * time.Hour)})
@@ -115,7 +118,8 @@ func newDrill(c *country) *drill {
 // revoke revokes one paper of each province.
 func (d *drill) revoke() {
 	for range d.issuers {
-		p, now := d.papers[d.next], trust.TimeOf(time.Now())
+		p := d.papers[d.next]
+		now := trust.TimeOf(time.Now())
 		d.next++
 		p.stage.Store(revoking)
 		event := statuslog.Event{Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(p.handle), Status: statuslog.StatusRevoked, Effective: now}
@@ -182,7 +186,8 @@ func (d *drill) startClients(near ...*machine) (stop func()) {
 	var group sync.WaitGroup
 	for _, m := range near {
 		counting := &http.Client{Transport: counter{d.httpClient().Transport, d}}
-		c, calls := d.client(addresses(d.all()), client.Config{HTTP: counting, Region: m.region}), new(atomic.Int64)
+		c := d.client(addresses(d.all()), client.Config{HTTP: counting, Region: m.region})
+		calls := new(atomic.Int64)
 		d.calls = append(d.calls, calls)
 		group.Go(func() {
 			for ctx.Err() == nil {
@@ -216,7 +221,8 @@ func ask(ctx context.Context, c *client.Client, p *paper) error {
 
 func (c *country) httpClient() *http.Client {
 	transport := client.NewTransport()
-	transport.Proxy, transport.DialContext = nil, c.lab.Host(clientHost).Dial
+	transport.Proxy = nil
+	transport.DialContext = c.lab.Host(clientHost).Dial
 	return &http.Client{Transport: transport}
 }
 

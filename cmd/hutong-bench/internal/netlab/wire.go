@@ -63,7 +63,9 @@ func (w *wire) set(from, to int, link Link) (affected int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	l := w.lane(from, to)
-	affected, l.affected, l.Link = l.affected, 0, link
+	affected = l.affected
+	l.affected = 0
+	l.Link = link
 	return affected
 }
 

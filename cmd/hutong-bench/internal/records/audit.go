@@ -15,7 +15,11 @@ import (
 )
 
 // The load: verdicts for service counters, each with its own name, office and address.
-const entries, perSecond, counters = 100_000, 200, 2000
+const (
+	entries   = 100_000
+	perSecond = 200
+	counters  = 2000
+)
 
 // measureAudit divides the bytes of a log by its entries, so the figures include signatures and headers.
 func (r *Report) measureAudit(ctx context.Context, o Options, dir string) (err error) {

@@ -17,7 +17,10 @@ import (
 )
 
 // A round has the writes of a busy node, each with the records of five seconds.
-const roundWrites, writeRecords = 20, 8192
+const (
+	roundWrites  = 20
+	writeRecords = 8192
+)
 
 // measurePostgres lets Hutong encrypt and write records, and psql copy the finished rows in binary form into the same, emptied table.
 func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) error {
@@ -61,7 +64,8 @@ func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) err
 		psql(`\copy (SELECT * FROM hutong_records) TO 'rows' binary`)
 		theirs = append(theirs, rate(func() { psql(`\copy hutong_records FROM 'rows' binary`) }))
 	}
-	r.PostgresRate, r.CopyRate = median(ours), median(theirs)
+	r.PostgresRate = median(ours)
+	r.CopyRate = median(theirs)
 	r.PostgresOverCopy = r.PostgresRate / r.CopyRate
 	size := server.DB.QueryRowContext(ctx, `SELECT sum(pg_total_relation_size(relid)) / $1 FROM pg_partition_tree('hutong_records')`, roundWrites*writeRecords)
 	return cmp.Or(err, size.Scan(&r.PostgresBytes))

@@ -23,14 +23,17 @@ import (
 )
 
 const (
-	days, perDay, offices = 180, 8000, 2000
+	days    = 180
+	perDay  = 8000
+	offices = 2000
 
 	home trust.Province = "310000"
 )
 
 // randomUses returns n records of the day that starts at first. A fifth come from 31 provinces, and all name a requester.
 func randomUses(first trust.Time, n int) []wire.Use {
-	uses, provinces := make([]wire.Use, n), identifier.Provinces()[:31]
+	uses := make([]wire.Use, n)
+	provinces := identifier.Provinces()[:31]
 	office := func() string { return trusttest.AuthorityCode(home, rand.IntN(offices)) }
 	for i := range uses {
 		u := wire.Use{Time: first + rand.N[trust.Time](86400), Verifier: home, Requester: office(), Home: home, Authority: office(), Result: wire.UseValid}

@@ -21,7 +21,11 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-const clients, each, credentials = 16, 5000, 4000
+const (
+	clients     = 16
+	each        = 5000
+	credentials = 4000
+)
 
 func (r *Report) measureVerdicts(ctx context.Context, o Options, dir string) (err error) {
 	rounds := make([]float64, o.Rounds)
@@ -52,7 +56,8 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 			Nodes:       3,
 			Authorities: []trusttest.Grant{{ID: "issuer", Types: []string{"11100000000013127D001"}}},
 			Configure: func(c *config.Config) {
-				c.Keys.Audit, c.Audit.Readers = key, []string{string(trusttest.Must(trusttest.NewKey().Public().MarshalText()))}
+				c.Keys.Audit = key
+				c.Audit.Readers = []string{string(trusttest.Must(trusttest.NewKey().Public().MarshalText()))}
 			},
 		}},
 	})
@@ -67,7 +72,8 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	issuer, texts := f.Provinces["310000"].Authorities[0], make([]string, credentials)
+	issuer := f.Provinces["310000"].Authorities[0]
+	texts := make([]string, credentials)
 	for i := range texts {
 		texts[i] = issuer.Encode(issuer.Claims())
 	}

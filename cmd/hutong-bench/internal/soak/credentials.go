@@ -110,7 +110,8 @@ func (w *world) changeStatuses(ctx context.Context) error {
 	w.change(func() {
 		for _, c := range w.pool {
 			if c.status != c.next {
-				c.status, changed = c.next, append(changed, c)
+				c.status = c.next
+				changed = append(changed, c)
 			}
 		}
 	})
@@ -119,7 +120,11 @@ func (w *world) changeStatuses(ctx context.Context) error {
 
 // work issues credentials and sends a batch.
 func (w *world) work(ctx context.Context, m *member) error {
-	const short, long = 3, 3650 // days
+	// days
+	const (
+		short = 3
+		long  = 3650
+	)
 	var fresh []*held
 	var events []statuslog.Event
 	event := func(c *held) statuslog.Event {
@@ -143,7 +148,9 @@ func (w *world) work(ctx context.Context, m *member) error {
 		if err != nil {
 			return err
 		}
-		c.text, c.subject, fresh = text, statuslog.HandleSubject(handle[:]), append(fresh, c)
+		c.text = text
+		c.subject = statuslog.HandleSubject(handle[:])
+		fresh = append(fresh, c)
 		if kind.status != statuslog.StatusValid {
 			events = append(events, event(c))
 		}
@@ -156,7 +163,8 @@ func (w *world) work(ctx context.Context, m *member) error {
 		w.pool = append(w.pool, fresh...)
 		if m.suspended = append(m.suspended, fresh[len(fresh)-1]); len(m.suspended) > short {
 			m.suspended[0].next = statuslog.StatusValid
-			events, m.suspended = append(events, event(m.suspended[0])), m.suspended[1:]
+			events = append(events, event(m.suspended[0]))
+			m.suspended = m.suspended[1:]
 		}
 	})
 	return w.push(ctx, m, events)

@@ -46,9 +46,11 @@ func (w *world) injectFault(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	role, i := "leader", slices.Index(m.cluster().Nodes, leader)
+	role := "leader"
+	i := slices.Index(m.cluster().Nodes, leader)
 	if w.faults%3 == 0 {
-		role, i = "follower", (i+1)%len(m.servers)
+		role = "follower"
+		i = (i + 1) % len(m.servers)
 	}
 	s := m.servers[i]
 	w.withdraw(s)
@@ -93,7 +95,8 @@ func (w *world) runProject(ctx context.Context) error {
 	}
 	w.change(func() {
 		for _, m := range w.up() {
-			m.lostOn, m.recovering = 0, false
+			m.lostOn = 0
+			m.recovering = false
 		}
 	})
 	w.report.count(w.report.Done, p.name, 1)
@@ -159,7 +162,10 @@ func (w *world) lose(ctx context.Context) error {
 
 func (w *world) restore(context.Context) error {
 	m := w.members[2]
-	w.change(func() { m.recovering, m.written = true, 0 })
+	w.change(func() {
+		m.recovering = true
+		m.written = 0
+	})
 	return localnet.Parallel(m.servers, func(s *server) error {
 		cfg, err := config.Load(s.ConfigFile)
 		if err != nil {

@@ -111,8 +111,10 @@ func (w *world) launch(m *member, since trust.Time) (err error) {
 	}
 	for _, s := range m.servers {
 		c := &s.Config
-		c.Cluster.RaftHeartbeat, c.Federation.Exchange = config.Duration(500*time.Millisecond), config.Duration(time.Second)
-		c.Disk.Limit, c.Disk.ReserveMiB = config.Duration(waitTimeout), new(0)
+		c.Cluster.RaftHeartbeat = config.Duration(500 * time.Millisecond)
+		c.Federation.Exchange = config.Duration(time.Second)
+		c.Disk.Limit = config.Duration(waitTimeout)
+		c.Disk.ReserveMiB = new(0)
 		err = errors.Join(err, s.start())
 	}
 	return err

@@ -55,7 +55,8 @@ func (w *world) sample(ctx context.Context) error {
 	if w.today%sampleEvery != 0 || len(w.members[0].awake()) < len(nodes) {
 		return nil
 	}
-	quarter, sum := (w.today-1)*4/w.Days, map[string]float64{}
+	quarter := (w.today - 1) * 4 / w.Days
+	sum := map[string]float64{}
 	for _, s := range nodes {
 		if err := errors.Join(s.measureProcess(ctx, sum, quarter), s.measureFiles(sum)); err != nil {
 			return fmt.Errorf("measuring node %s: %w", s.Name, err)

@@ -67,7 +67,8 @@ func (r *Report) finish(took time.Duration) {
 // Err returns an error for each resource that grew more than allowed.
 func (r *Report) Err() (err error) {
 	for _, g := range r.Growth {
-		grown, most := g.Quarters[3]-g.Quarters[1], slices.Max(g.Quarters)
+		grown := g.Quarters[3] - g.Quarters[1]
+		most := slices.Max(g.Quarters)
 		switch {
 		case g.Limit > 0 && most > g.Limit:
 			err = errors.Join(err, fmt.Errorf("%s reached %d, want at most %d", g.Name, most, g.Limit))

@@ -81,7 +81,10 @@ func Run(ctx context.Context, o Options) (_ *Report, err error) {
 // live runs one day. The day lasts until all running nodes agree, so a slow machine makes the run longer and changes no result.
 func (w *world) live(ctx context.Context, today int) (err error) {
 	evening := time.Now().Add(w.Day)
-	w.change(func() { w.today, err = today, w.clock.setBack(w.Days-today) })
+	w.change(func() {
+		w.today = today
+		err = w.clock.setBack(w.Days - today)
+	})
 	if err != nil {
 		return err
 	}

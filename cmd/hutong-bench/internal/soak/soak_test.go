@@ -15,7 +15,10 @@ import (
 )
 
 func TestResults(t *testing.T) {
-	const good, revoked = statuslog.StatusValid, statuslog.StatusRevoked
+	const (
+		good    = statuslog.StatusValid
+		revoked = statuslog.StatusRevoked
+	)
 	for name, c := range map[string]struct {
 		held
 		from member
@@ -118,7 +121,8 @@ func TestUsageSeesALeak(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer table.Close()
-	files, heap := openFiles(), liveHeap()
+	files := openFiles()
+	heap := liveHeap()
 	leak := make([]byte, 16<<20) // large enough to be sampled
 	if err := os.Remove(table.Name()); err != nil {
 		t.Fatal(err)

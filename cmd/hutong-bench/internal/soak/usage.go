@@ -48,7 +48,8 @@ func liveHeap() map[string]float64 {
 	runtime.GC()
 	runtime.GC() // the second empties each sync.Pool
 	var records []runtime.MemProfileRecord
-	n, complete := 0, false
+	n := 0
+	complete := false
 	for !complete {
 		records = make([]runtime.MemProfileRecord, n+100)
 		n, complete = runtime.MemProfile(records, false)

@@ -71,7 +71,8 @@ func TestIssue(t *testing.T) {
 		t.Errorf("Issue() twice gave the same handle (error %v)", err)
 	}
 
-	claims.Presentation, claims.Handle = true, handle
+	claims.Presentation = true
+	claims.Handle = handle
 	text, shown, err := a.Issue(claims)
 	if err != nil || shown != handle {
 		t.Errorf("Issue(presentation) = handle %x, %v, want the credential's %x", shown, err, handle)

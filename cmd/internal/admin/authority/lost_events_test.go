@@ -31,7 +31,9 @@ func (l *eventLog) Send(key string, in api.Events) (api.Receipt, error) {
 	}
 	if _, repeated := l.receipts[key]; !repeated {
 		r := api.Receipt{Digest: sm3.Sum([]byte(key)), Recorded: keptFrom + 100}
-		l.receipts[key], l.Logged[r.Digest], l.got = r, true, append(l.got, in.Events...)
+		l.receipts[key] = r
+		l.Logged[r.Digest] = true
+		l.got = append(l.got, in.Events...)
 	}
 	if l.broken {
 		return api.Receipt{}, errLine

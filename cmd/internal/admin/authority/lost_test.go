@@ -67,7 +67,8 @@ func TestRestoringResumes(t *testing.T) {
 func TestPushNamesMissingCopies(t *testing.T) {
 	a, dir, c := pushed(t)
 	c.taken = c.taken[:1:1]
-	second, away := filepath.Join(dir, "batches/000002.cose"), filepath.Join(dir, "away")
+	second := filepath.Join(dir, "batches/000002.cose")
+	away := filepath.Join(dir, "away")
 	if err := os.Rename(second, away); err != nil {
 		t.Fatal(err)
 	}

@@ -27,8 +27,10 @@ func TestOnlyAProofOfTheSentBatchIsKept(t *testing.T) {
 	statement := receipt.Batch{Province: own.Code, Authority: "A", Number: 1, Digest: sm3.Sum(batch), Position: 3, Recorded: 1000}
 	signed := string(trusttest.Must(statement.Sign(&before, []*sm2sig.PrivateKey{own.HeadKey()})))
 	r := api.Receipt{Number: 1, Digest: statement.Digest, Position: 3, Recorded: 1000, Envelope: signed}
-	unsigned, moved := r, r
-	unsigned.Envelope, moved.Position = "", 4
+	unsigned := r
+	moved := r
+	unsigned.Envelope = ""
+	moved.Position = 4
 	for want, err := range map[trust.RefusalCode]error{
 		trust.Incomplete:     a.KeepReceipt(&unsigned, batch, &before),
 		trust.DigestMismatch: a.KeepReceipt(&r, []byte("another"), &before),

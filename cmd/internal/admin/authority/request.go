@@ -65,7 +65,8 @@ var validID = regexp.MustCompile(`^[a-z0-9.-]{1,64}$`).MatchString
 
 // save signs the request with both keys, writes it to dir and loads dir.
 func (r Request) save(dir string, protector keyfile.Protector, credential, status *sm2sig.PrivateKey) (*Authority, error) {
-	r.CredentialKey, r.StatusKey = credential.Public(), status.Public()
+	r.CredentialKey = credential.Public()
+	r.StatusKey = status.Public()
 	raw, err := keydir.SignRequest(RequestType, r, credential, status)
 	if err != nil {
 		return nil, err

@@ -150,7 +150,9 @@ func (b *Bundle) describe() (files []File) {
 
 // Sign completes the manifest for the present files, and stores it as ManifestFile. The config key comes first.
 func (b *Bundle) Sign(keys ...*sm2sig.PrivateKey) (err error) {
-	b.Version, b.Digests, b.Keys = 1, b.describe(), nil
+	b.Version = 1
+	b.Digests = b.describe()
+	b.Keys = nil
 	for _, key := range keys {
 		b.Keys = append(b.Keys, key.Public())
 	}

@@ -24,7 +24,8 @@ func signed(keys ...*sm2sig.PrivateKey) *Bundle {
 func newKey() *sm2sig.PrivateKey { return trusttest.Must(sm2sig.Generate(nil)) }
 
 func TestRoundTrip(t *testing.T) {
-	key, earlier := newKey(), newKey()
+	key := newKey()
+	earlier := newKey()
 	b := signed(key, earlier)
 	got, err := Read(trusttest.Must(b.Tar()))
 	if err != nil || !maps.EqualFunc(got.Files, b.Files, bytes.Equal) || got.Name != b.Name {
@@ -80,7 +81,9 @@ func TestReadRefuses(t *testing.T) {
 }
 
 func TestBinding(t *testing.T) {
-	key, forger, protector := newKey(), newKey(), keyfile.Under("genuine")
+	key := newKey()
+	forger := newKey()
+	protector := keyfile.Under("genuine")
 	genuine := trusttest.Must(MirrorEncrypter(protector).Bind(key.Public()))
 	b := signed(key)
 	b.Binding = genuine

@@ -18,7 +18,9 @@ const (
 // InContainer makes a node or mirror listen on all addresses, with HTTP on port 8100, and drain before it stops. private says that the
 // node's member address is in the cluster's own network.
 func InContainer(c *config.Config, private bool) {
-	c.API.Listen, c.API.Monitor, c.API.Drain = containerAPI, containerMonitor, containerDrain
+	c.API.Listen = containerAPI
+	c.API.Monitor = containerMonitor
+	c.API.Drain = containerDrain
 	if c.API.Console != nil {
 		c.API.Console.Listen = containerConsole
 	}

@@ -159,7 +159,8 @@ func (in *installation) check() error {
 		in.Pin = signedfile.Pin{Key: in.Keys[0].ID(), Serial: s.Serial, Subject: s.Subject}.String()
 	}
 	// The config key has signed the manifest, so the bundle may also switch the signature of node.yaml off.
-	in.cfg.Source.Pin, in.cfg.Source.NoSerials = in.Pin, in.Pin == ""
+	in.cfg.Source.Pin = in.Pin
+	in.cfg.Source.NoSerials = in.Pin == ""
 	return in.Check(in.cfg)
 }
 
@@ -185,7 +186,8 @@ func (in *installation) keepEdits() error {
 		}
 		installed := in.old != nil && slices.Contains(in.old.Digests, File{name, sm3.Sum(content)})
 		if !installed && !bytes.Equal(content, next) {
-			in.Edited, edits[name] = append(in.Edited, name), content
+			in.Edited = append(in.Edited, name)
+			edits[name] = content
 		}
 	}
 	if in.Edited == nil {
@@ -224,7 +226,8 @@ func (in *installation) commit() error {
 	}
 	for _, name := range []string{config.DataHomeFile, ManifestFile} { // they stay the installer's, and hold no secret
 		if keydir.Exists(in.path(stagingDir, name)) {
-			names, errs = append(names, name), append(errs, in.root.Chmod(staged(name), 0o644))
+			names = append(names, name)
+			errs = append(errs, in.root.Chmod(staged(name), 0o644))
 		}
 	}
 	if in.Target.Dir != config.InstallDir {

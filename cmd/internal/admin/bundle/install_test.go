@@ -21,7 +21,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var configKey, otherKey = trusttest.NewKey(), trusttest.NewKey()
+var (
+	configKey = trusttest.NewKey()
+	otherKey  = trusttest.NewKey()
+)
 
 // packed returns a bundle of node-1 with serial 5 after change. The default signer is configKey.
 func packed(t *testing.T, change func(*Bundle), signers ...*sm2sig.PrivateKey) *Bundle {
@@ -70,15 +73,21 @@ func put(t *testing.T, text string, path ...string) {
 }
 
 func TestRefusedInstallationChangesNothing(t *testing.T) {
-	other := func(b *Bundle) { b.Name, b.Node = "node-2", "b" }
+	other := func(b *Bundle) {
+		b.Name = "node-2"
+		b.Node = "b"
+	}
 	for want, c := range map[string]struct {
 		bundle *Bundle
 		target func(*Target)
 	}{
-		"for node-2, but":         {bundle: packed(t, other)},
-		"for province 330000":     {bundle: packed(t, func(b *Bundle) { b.Province = "330000" })},
-		"for cluster":             {bundle: packed(t, func(b *Bundle) { b.Cluster[0]++ })},
-		"national list 1, but":    {bundle: packed(t, func(b *Bundle) { b.National, b.Serial = 1, 6 })},
+		"for node-2, but":     {bundle: packed(t, other)},
+		"for province 330000": {bundle: packed(t, func(b *Bundle) { b.Province = "330000" })},
+		"for cluster":         {bundle: packed(t, func(b *Bundle) { b.Cluster[0]++ })},
+		"national list 1, but": {bundle: packed(t, func(b *Bundle) {
+			b.National = 1
+			b.Serial = 6
+		})},
 		"serial 4":                {bundle: packed(t, func(b *Bundle) { b.Serial = 4 })},
 		"is signed by key":        {bundle: packed(t, nil, otherKey)},
 		"replaces the config key": {bundle: packed(t, nil, otherKey, configKey)},
@@ -111,7 +120,8 @@ func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 	put(t, "mine", at.Dir, "sync.token")
 	next := packed(t, func(b *Bundle) {
 		delete(b.Files, "head-1.pem")
-		b.Serial, b.Files["head-2.pem"] = 6, []byte("two")
+		b.Serial = 6
+		b.Files["head-2.pem"] = []byte("two")
 	})
 	done := trusttest.Must(next.Install(at))
 	if !slices.Equal(done.Removed, []string{"head-1.pem"}) || !slices.Equal(done.Edited, []string{config.File}) {
@@ -132,7 +142,9 @@ func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 func TestInterruptedInstallationIsRepeated(t *testing.T) {
 	at := installedAt(t)
 	next := packed(t, func(b *Bundle) {
-		b.Serial, b.Files["head-1.pem"], b.Files["peer.pem"] = 6, []byte("new"), []byte("new")
+		b.Serial = 6
+		b.Files["head-1.pem"] = []byte("new")
+		b.Files["peer.pem"] = []byte("new")
 	})
 	broken := at
 	broken.Check = func(cfg *config.Config) error { return os.Remove(cfg.Path("peer.pem")) } // its rename, the last but one, fails
@@ -150,7 +162,8 @@ func TestInterruptedInstallationIsRepeated(t *testing.T) {
 }
 
 func TestDataHomeIsRemembered(t *testing.T) {
-	at, disk := installedAt(t), t.TempDir()
+	at := installedAt(t)
+	disk := t.TempDir()
 	put(t, "", disk, "lost+found", "file")
 	for _, at.DataHome = range []string{disk, ""} {
 		done := trusttest.Must(packed(t, nil).Install(at))
@@ -163,12 +176,16 @@ func TestDataHomeIsRemembered(t *testing.T) {
 
 func TestDeliberateChanges(t *testing.T) {
 	at := installedAt(t)
-	at.NewKey, at.Replace = true, true
+	at.NewKey = true
+	at.Replace = true
 	trusttest.Must(packed(t, func(b *Bundle) { b.Serial = 6 }, otherKey, configKey).Install(at))
 	if _, err := packed(t, nil).Install(at); err == nil {
 		t.Error("the flags admitted an older bundle of the earlier key")
 	}
-	trusttest.Must(packed(t, func(b *Bundle) { b.Cluster[0], b.Serial = 2, 1 }).Install(at))
+	trusttest.Must(packed(t, func(b *Bundle) {
+		b.Cluster[0] = 2
+		b.Serial = 1
+	}).Install(at))
 }
 
 func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
@@ -191,7 +208,8 @@ func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
 
 func TestLinksAreNotFollowed(t *testing.T) {
 	for name, target := range map[string]string{".lock": "new", config.DataHomeFile: "secret", "head-1.pem": "secret", ManifestFile: "secret"} {
-		at, outside := installedAt(t), t.TempDir()
+		at := installedAt(t)
+		outside := t.TempDir()
 		put(t, "/secret", outside, "secret")
 		_ = os.Remove(filepath.Join(at.Dir, name))
 		if runtime.GOOS == "windows" || os.Symlink(filepath.Join(outside, target), filepath.Join(at.Dir, name)) != nil {

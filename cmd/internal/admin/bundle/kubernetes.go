@@ -141,7 +141,8 @@ func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 }
 
 func (m *Deployment) check(b *Bundle, cfg *config.Config) error {
-	pod, protector := m.pod(b.Name), cmp.Or(cfg.Keys.PassphraseFile, config.PassphraseFile)
+	pod := m.pod(b.Name)
+	protector := cmp.Or(cfg.Keys.PassphraseFile, config.PassphraseFile)
 	if keyfile.ProtectionOf(b.Files[config.PeerKey]) == keyfile.ByKeyServer {
 		protector = cmp.Or(cfg.Keys.Server, config.KeyServerSocket)
 	}

@@ -59,7 +59,8 @@ func MirrorEncrypter(own keyfile.Protector) *Encrypter {
 
 // Encrypt returns what a bundle holds for the secret at path, which has the given content.
 func (s *Encrypter) Encrypt(path string, content []byte) ([]byte, error) {
-	p, held := keyfile.ProtectionOf(content), s.from.KeyServer != nil
+	p := keyfile.ProtectionOf(content)
+	held := s.from.KeyServer != nil
 	switch {
 	case p == keyfile.ByKeyServer && !held:
 		return nil, fmt.Errorf("opening key file %s: %w", path, keyfile.ErrNoKeyServer)

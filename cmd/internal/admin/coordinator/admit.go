@@ -69,7 +69,8 @@ func (c *Coordinator) Admit(request []byte, t Terms, protector keyfile.Protector
 		return nil, err
 	}
 	held := a.Entry.CACertificate
-	a.Entry.CAKey, a.Entry.CACertificate = r.CAKey, nil
+	a.Entry.CAKey = r.CAKey
+	a.Entry.CACertificate = nil
 	if !c.HasOwnRoot() {
 		return a, c.saveDraft(c.Draft.with(a.Entry), now)
 	}
@@ -114,8 +115,13 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 	if old != nil {
 		e = *old
 	}
-	e.Code, e.NameZH, e.NameEN = r.Code, r.NameZH, r.NameEN
-	e.ListKeys, e.ListThreshold, e.HeadKeys, e.Peers = r.ListKeys, r.ListThreshold, r.HeadKeys, r.Peers
+	e.Code = r.Code
+	e.NameZH = r.NameZH
+	e.NameEN = r.NameEN
+	e.ListKeys = r.ListKeys
+	e.ListThreshold = r.ListThreshold
+	e.HeadKeys = r.HeadKeys
+	e.Peers = r.Peers
 	e.API = r.API
 	if len(t.Types) > 0 {
 		e.Types = t.Types

@@ -68,7 +68,8 @@ func ReadTypes(file []byte, known national.Catalogue) (entries []national.Creden
 			err = fmt.Errorf("row %d has the same code", first[t.Code])
 		}
 		if err == nil {
-			entries, first[t.Code] = append(entries, t), row.Number
+			entries = append(entries, t)
+			first[t.Code] = row.Number
 		} else if len(faults) < maxFaults {
 			faults = append(faults, fmt.Errorf("row %d: %w", row.Number, err))
 		}
@@ -89,8 +90,11 @@ func typeOfRow(row sheet.Row, known national.Catalogue) (national.CredentialType
 	}
 	code := strings.Join(codes, " ")
 	t, _ := known.Find(code)
-	t.Code, t.NameZH, t.DefinedBy = code, row.Text("name"), row.Text("defined-by")
-	t.NameEN, t.Kind = cmp.Or(row.Text("name-en"), t.NameEN), cmp.Or(row.Text("nationwide"), t.Kind)
+	t.Code = code
+	t.NameZH = row.Text("name")
+	t.DefinedBy = row.Text("defined-by")
+	t.NameEN = cmp.Or(row.Text("name-en"), t.NameEN)
+	t.Kind = cmp.Or(row.Text("nationwide"), t.Kind)
 	if cell := row.Text("sensitive"); cell != "" {
 		var understood bool
 		if t.Sensitive, understood = yesOrNo[strings.ToLower(cell)]; !understood {

@@ -37,7 +37,9 @@ func (c *Coordinator) Change(code trust.Province, change Change, now trust.Time)
 
 func (c Change) applyTo(e national.Province, now trust.Time) national.Province {
 	e.History = append(slices.Clone(e.History), national.Period{Status: e.Status, Since: e.Since, Reason: e.Reason})
-	e.Status, e.Reason, e.LastHead = c.Status, c.Reason, c.LastHead
+	e.Status = c.Status
+	e.Reason = c.Reason
+	e.LastHead = c.LastHead
 	e.Since = max(now, e.Since+1) // two changes within one second
 	return e
 }
@@ -75,7 +77,8 @@ func (c *Coordinator) RaiseFormat(version int, behind []trust.Province, now trus
 		return trust.Refuse(trust.Rollback, "format version %d, the published list has %d", version, c.Last().Policy.FormatVersion)
 	}
 	draft := c.Draft
-	draft.Policy.FormatVersion, draft.Behind = version, behind
+	draft.Policy.FormatVersion = version
+	draft.Behind = behind
 	return c.saveDraft(draft, now)
 }
 
@@ -100,7 +103,8 @@ func (c *Coordinator) SetPolicy(clocks national.Clocks, skew int, now trust.Time
 		return err
 	}
 	draft := c.Draft
-	draft.Policy.Clocks, draft.Policy.Skew = clocks, skew
+	draft.Policy.Clocks = clocks
+	draft.Policy.Skew = skew
 	return c.saveDraft(draft, now)
 }
 

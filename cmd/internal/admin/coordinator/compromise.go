@@ -39,7 +39,9 @@ func (m Emergency) applyTo(e national.Province, now trust.Time) national.Provinc
 		e = Change{Status: national.Suspended, Reason: m.Reason}.applyTo(e, now)
 	}
 	if m.LastHead != nil {
-		e.Compromised, e.RetiredHeadKeys = new(m.LastHead.Compromise()), nil // the thief may have the old key files too
+		// the thief may have the old key files too
+		e.Compromised = new(m.LastHead.Compromise())
+		e.RetiredHeadKeys = nil
 	}
 	return e
 }

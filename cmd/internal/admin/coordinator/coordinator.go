@@ -86,7 +86,8 @@ type Coordinator struct {
 // Create creates dir with new keys, protected by protector. Without o.Roots it also creates a root.
 func Create(dir string, protector keyfile.Protector, o Options, now trust.Time) (*Coordinator, error) {
 	if o.Keys == 0 && len(o.Signers) == 0 && o.Threshold == 0 {
-		o.Keys, o.Threshold = 3, 2
+		o.Keys = 3
+		o.Threshold = 2
 	}
 	if n := o.Keys + len(o.Signers); o.Keys < 0 || o.Threshold < 1 || o.Threshold > n || n > 9 {
 		return nil, fmt.Errorf("creating a coordinator: threshold %d of %d keys, want at most 9 keys and a threshold they can reach", o.Threshold, n)

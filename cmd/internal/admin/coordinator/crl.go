@@ -41,7 +41,8 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 	case crl.Len > national.MaxRevocations:
 		return nil, trust.Refuse(trust.TooLarge, "the CRL has %d entries; the national list holds at most %d", crl.Len, national.MaxRevocations)
 	}
-	draft, series := c.Draft, trust.Digest(statuslog.CRLSubject(root, crl.Part))
+	draft := c.Draft
+	series := trust.Digest(statuslog.CRLSubject(root, crl.Part))
 	draft.RevokedCertificates = slices.Clone(draft.RevokedCertificates)
 	at := slices.IndexFunc(draft.RevokedCertificates, func(held national.RootCRL) bool { return held.Series == series })
 	if at < 0 && crl.Delta {

@@ -24,7 +24,8 @@ func crlOf(root *trusttest.CA, made trust.Time, entries ...certs.RevokedEntry) *
 }
 
 func TestImportCRL(t *testing.T) {
-	root, dir := newRoot(), filepath.Join(t.TempDir(), "national")
+	root := newRoot()
+	dir := filepath.Join(t.TempDir(), "national")
 	c := trusttest.Must(coordinator.Create(dir, protector, coordinator.Options{Operator: "协调方", Roots: []*certs.Certificate{root.Certificate}}, now))
 	entry := func(serial byte, reason certs.Reason, hoursAgo trust.Time) certs.RevokedEntry {
 		return certs.RevokedEntry{SerialDER: []byte{2, 1, serial}, Reason: reason, Revoked: now - hoursAgo*hour}

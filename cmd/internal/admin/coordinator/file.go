@@ -201,7 +201,8 @@ func (c *Coordinator) Discarded(digest trust.Digest) bool {
 // Discard drops the list that is being signed or offered, and keeps a copy, so that the directory's keys may sign another list with its
 // number. It fails like signing.Lifecycle.Discard.
 func (c *Coordinator) Discard(neverPublished bool) error {
-	d, drop := c.pending(), func() error { return c.Lifecycle.Discard(neverPublished) }
+	d := c.pending()
+	drop := func() error { return c.Lifecycle.Discard(neverPublished) }
 	if p, err := c.Pending(); err == nil && p.Complete && !neverPublished {
 		return signing.ErrComplete
 	} else if err != nil {

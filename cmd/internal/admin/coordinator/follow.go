@@ -49,7 +49,9 @@ func (c *Coordinator) Follow(d *national.Document) (dropped []phrase.Text, _ err
 		return nil, err
 	}
 	c.Draft = c.Draft.dated(c.Last(), 0).dated(d, 0) // a time that a list has added is no change
-	was, is, draft := Draft{}, draftOf(d), c.Draft
+	was := Draft{}
+	is := draftOf(d)
+	draft := c.Draft
 	if last := c.Last(); last != nil {
 		was = draftOf(last)
 	}
@@ -63,7 +65,8 @@ func (c *Coordinator) Follow(d *national.Document) (dropped []phrase.Text, _ err
 	take(&m, "extensions", &draft.Extensions, was.Extensions, is.Extensions)
 	signers := quorumOf(draft)
 	take(&m, "keys", &signers, quorumOf(was), quorumOf(is))
-	draft.Keys, draft.Threshold = signers.Keys, signers.Threshold
+	draft.Keys = signers.Keys
+	draft.Threshold = signers.Threshold
 	for i := range is.Provinces {
 		code := is.Provinces[i].Code
 		own := c.entry(code)

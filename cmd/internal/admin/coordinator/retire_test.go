@@ -79,7 +79,8 @@ func TestRetiredHeadKeys(t *testing.T) {
 	}
 
 	// A compromise drops the key, and is still an emergency. The keys that it replaces are not retired.
-	last, at := c.Last(), issued.Add(week)
+	last := c.Last()
+	at := issued.Add(week)
 	h := head.Head{
 		Version:      1,
 		Province:     "310000",

@@ -40,7 +40,8 @@ func (d Draft) after(last *national.Document, now trust.Time, days int) (*nation
 		Extensions:          d.Extensions,
 	}
 	if last != nil {
-		l.Sequence, l.Previous = last.Sequence+1, last.Digest
+		l.Sequence = last.Sequence + 1
+		l.Previous = last.Digest
 		l.Issued = max(now, last.Issued)
 	}
 	for i := range l.Provinces {
@@ -125,7 +126,8 @@ func quorumAfter(d, last *national.Document) (signing.Quorum, error) {
 		return q, nil
 	}
 	if d.Threshold != last.Threshold || !slices.EqualFunc(d.Keys, last.Keys, func(x, y national.Key) bool { return x.Key.Equal(y.Key) }) {
-		q.Before, q.BeforeThreshold = last.Keys, last.Threshold
+		q.Before = last.Keys
+		q.BeforeThreshold = last.Threshold
 	}
 	return q, checkFollows(d, last)
 }

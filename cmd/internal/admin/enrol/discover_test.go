@@ -31,7 +31,8 @@ const otherType = "11100000000013127D001"
 
 func TestDiscoverAndImportTwice(t *testing.T) {
 	w := newWorld(t)
-	first, second := w.Authorities[0], w.Authorities[1]
+	first := w.Authorities[0]
+	second := w.Authorities[1]
 	expired := w.Issue(pkitest.Profile{Name: first.Name, Code: first.Code, Until: time.Now().AddDate(0, -6, 0)})
 	w.seal("old", pkitest.Licence{Signer: expired})
 	os.Remove(filepath.Join(w.samples, "ca.cer"))
@@ -68,7 +69,8 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 		t.Fatal(err)
 	}
 	who, err := must(access.OpenTokens(w.p.TokensFile())).Principal(must(profile.Read(file)).Token)
-	mode, files := must(os.Stat(file)).Mode(), len(must(os.ReadDir(dir)))
+	mode := must(os.Stat(file)).Mode()
+	files := len(must(os.ReadDir(dir)))
 	if err != nil || who.Authority != first.Code || mode != 0o600 || files != 2 {
 		t.Errorf("token = %+v, %v, mode %v, one of %d files, want the authority's, 0600, one of 2", who, err, mode, files)
 	}
@@ -109,7 +111,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	w.seal("6", pkitest.Licence{Signer: w.Authorities[1], Authority: victim.Code, Type: otherType})
 
 	// Each of these would add a type to the victim's row.
-	genuine, wanted := w.Seal(pkitest.Licence{Signer: victim}), w.Seal(pkitest.Licence{Signer: victim, Type: otherType})
+	genuine := w.Seal(pkitest.Licence{Signer: victim})
+	wanted := w.Seal(pkitest.Licence{Signer: victim, Type: otherType})
 	altered := genuine.With("OFD.xml", wanted.Data("OFD.xml"))
 	byCompany := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: company.Holder}}
 	impostor := *victim
@@ -185,14 +188,16 @@ func TestConformanceDiscover(t *testing.T) {
 
 func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 	w := newWorld(t)
-	first, second := w.Issue(pkitest.Profile{Name: "示例大学", Code: w.Authorities[0].Code}), w.Issue(pkitest.Profile{Name: "示例大学"})
+	first := w.Issue(pkitest.Profile{Name: "示例大学", Code: w.Authorities[0].Code})
+	second := w.Issue(pkitest.Profile{Name: "示例大学"})
 	file := pdftest.Document()
 	for _, by := range []ofdtest.Holder{first.Holder, second.Holder, ofdtest.Root(t, "张三")} {
 		file = pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: now()}})
 	}
 	w.put("transcript.pdf", file.Data)
 	_, rows := w.discover()
-	a, b := w.rowOf(rows, first, ""), w.rowOf(rows, second, "")
+	a := w.rowOf(rows, first, "")
+	b := w.rowOf(rows, second, "")
 	if !a.OnlyBareFiles() || !b.OnlyBareFiles() {
 		t.Errorf("rows = %+v and %+v, want two signers of files", a, b)
 	}

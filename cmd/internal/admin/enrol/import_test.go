@@ -21,7 +21,8 @@ func (w *world) chain(x *pkitest.Party) []byte {
 
 func TestCertificatesThatDoNotFit(t *testing.T) {
 	w := newWorld(t)
-	own, other := w.Authorities[0].Code, w.Authorities[1].Code
+	own := w.Authorities[0].Code
+	other := w.Authorities[1].Code
 	for name, c := range map[string]struct {
 		pkitest.Profile
 		role list.Role
@@ -38,7 +39,9 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		c.Name += "示例"
 		file := w.chain(w.Issue(c.Profile))
 		i := province.ImportedAnchor{ID: "x", Name: "示例", Authority: own}
-		i.Roles, i.Types, i.Formats = []list.Role{c.role}, []string{pkitest.Type}, []string{"OFD"}
+		i.Roles = []list.Role{c.role}
+		i.Types = []string{pkitest.Type}
+		i.Formats = []string{"OFD"}
 		_, err := w.p.List.ImportAnchor(file, i, now())
 		if err == nil || !strings.Contains(err.Error(), c.says) || len(w.p.List.Draft.Anchors) > 0 {
 			t.Errorf("ImportAnchor(%s) = %v, want an error with %q and no change", name, err, c.says)
@@ -76,7 +79,8 @@ func TestRenew(t *testing.T) {
 	}
 	next := w.Issue(pkitest.Profile{Name: "示例", Code: code, From: time.Now(), Partition: 1})
 	results := must(w.p.List.RenewAnchor(id, w.chain(next), false, now()+60))
-	old, renewed := find(id), find(results[0].Anchor.ID)
+	old := find(id)
+	renewed := find(results[0].Anchor.ID)
 	if old.NeedsRenewal || old.Status != list.Granted || renewed.Coverage != old.Coverage || renewed.Signer != old.Signer ||
 		!slices.Equal(renewed.Types, old.Types) || !slices.Equal(renewed.CRLs, []string{w.Address(1)}) || renewed.Since != next.Certificate.NotBefore {
 		t.Errorf("RenewAnchor = %+v after %+v, want the same terms with the new certificate's start and partition", renewed, old)

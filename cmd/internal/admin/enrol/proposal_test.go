@@ -20,7 +20,8 @@ import (
 // certify returns a party with the terms of the first authority, for certificates that a pkitest.Profile cannot describe.
 func (w *world) certify(by *pkitest.Party, template certs.Template) *pkitest.Party {
 	first := w.Authorities[0]
-	template.NotBefore, template.NotAfter = first.Certificate.NotBefore, first.Certificate.NotAfter
+	template.NotBefore = first.Certificate.NotBefore
+	template.NotAfter = first.Certificate.NotAfter
 	return &pkitest.Party{Holder: by.Issue(w.t, template), Profile: pkitest.Profile{Name: template.CommonName, Code: template.OrganizationCode}}
 }
 
@@ -40,16 +41,19 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 		}
 	}
 
-	x, without := signer(w.CA, mixed), signer(w.CA, unusable)
+	x := signer(w.CA, mixed)
+	without := signer(w.CA, unusable)
 	w.seal("mixed", pkitest.Licence{Signer: x})
 	w.seal("without", pkitest.Licence{Signer: without})
 	_, rows := w.discover()
-	r, doubted := w.rowOf(rows, x, ""), w.rowOf(rows, without, "")
+	r := w.rowOf(rows, x, "")
+	doubted := w.rowOf(rows, without, "")
 	check("discover", r.CRLs, remarks(r))
 	if !r.Consent || doubted.Consent || !strings.Contains(remarks(doubted), "no usable CRL address") {
 		t.Errorf("consent = %v, and %v without any usable address (%s), want true and false", r.Consent, doubted.Consent, remarks(doubted))
 	}
-	doubted.Consent, doubted.CRLs = true, []string{"htp://crl.example/ca.crl"}
+	doubted.Consent = true
+	doubted.CRLs = []string{"htp://crl.example/ca.crl"}
 	if _, _, err := w.load(rows); err == nil {
 		t.Error("an import accepts or omits an address that a person mistyped")
 	}

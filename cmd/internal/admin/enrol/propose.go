@@ -152,7 +152,11 @@ func (r *Row) takeTerms(a *list.Anchor) {
 	union := func(listed, seen []string) []string {
 		return append(slices.Clip(listed), slices.DeleteFunc(seen, func(x string) bool { return slices.Contains(listed, x) })...)
 	}
-	r.Listed, r.ID, r.Name, r.Authority, r.CRLs = true, a.ID, a.Name, a.Authority, a.CRLs
+	r.Listed = true
+	r.ID = a.ID
+	r.Name = a.Name
+	r.Authority = a.Authority
+	r.CRLs = a.CRLs
 	r.AnchorGrant = province.AnchorGrant{
 		Roles:    a.Roles,
 		Types:    union(a.CredentialTypes, r.Types),

@@ -134,13 +134,16 @@ func ReadSheet(file []byte) (rows []*Row, declined int, err error) {
 	}
 	for _, record := range records {
 		r := &Row{Number: record.Number}
-		r.ID, r.Name = record.Text("id"), record.Text("name") // every fault is reported with the name
+		// every fault is reported with the name
+		r.ID = record.Text("id")
+		r.Name = record.Text("name")
 		consent, known := consents[strings.ToLower(record.Text("consent"))]
 		switch {
 		case !known:
 			r.Err = fmt.Errorf("column consent: %.20q, want yes, no or nothing", record.Text("consent"))
 		case consent:
-			r.Consent, r.Err = true, r.read(record)
+			r.Consent = true
+			r.Err = r.read(record)
 		case record.Text("certificate") != "":
 			declined++
 			continue
@@ -187,9 +190,11 @@ func (r *Row) read(from sheet.Row) error {
 
 // readStatusTerms reads the signer, the coverage and the interval. For an issuer, empty cells mean what Survey.Rows proposes.
 func (r *Row) readStatusTerms(from sheet.Row) error {
-	r.Signer, r.Coverage = list.SignerKind(from.Text("signer")), list.CoverageKind(from.Text("coverage"))
+	r.Signer = list.SignerKind(from.Text("signer"))
+	r.Coverage = list.CoverageKind(from.Text("coverage"))
 	if len(r.Roles) == 0 || slices.Contains(r.Roles, list.RoleIssuer) {
-		r.Signer, r.Coverage = cmp.Or(r.Signer, list.SignerOperator), cmp.Or(r.Coverage, list.CoverageLog)
+		r.Signer = cmp.Or(r.Signer, list.SignerOperator)
+		r.Coverage = cmp.Or(r.Coverage, list.CoverageLog)
 	}
 	if r.Coverage != list.CoverageLog {
 		return nil

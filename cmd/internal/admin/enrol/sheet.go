@@ -16,7 +16,10 @@ import (
 	"github.com/hutong-project/hutong/cmd/internal/admin/sheet"
 )
 
-const byteOrderMark, textPrefix = sheet.ByteOrderMark, sheet.TextPrefix
+const (
+	byteOrderMark = sheet.ByteOrderMark
+	textPrefix    = sheet.TextPrefix
+)
 
 var (
 	// needsPrefix matches what such a program would run as a formula, or round to 15 digits.

@@ -56,7 +56,8 @@ func cellsOf(t *testing.T, file []byte) [][]string {
 func save(records [][]string, comma rune) []byte {
 	var file bytes.Buffer
 	w := csv.NewWriter(&file)
-	w.Comma, w.UseCRLF = comma, true
+	w.Comma = comma
+	w.UseCRLF = true
 	_ = w.WriteAll(records)
 	return file.Bytes()
 }

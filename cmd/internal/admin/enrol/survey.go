@@ -84,7 +84,8 @@ func Read(ctx context.Context, paths []string, progress func(files int)) (*Surve
 	if err != nil {
 		return nil, err
 	}
-	known, files := slices.Clone(s.certificates), make(chan string)
+	known := slices.Clone(s.certificates)
+	files := make(chan string)
 	var workers sync.WaitGroup
 	var mu sync.Mutex // guards s
 	for range runtime.GOMAXPROCS(0) {
@@ -183,7 +184,8 @@ func readSample(path string, known []*certs.Certificate, work *budget.Budget) (*
 func (s *Survey) skip(path string, why phrase.Text) {
 	at := slices.IndexFunc(s.Skipped, func(k *Skipped) bool { return k.Reason.Format == why.Format })
 	if at < 0 {
-		at, s.Skipped = len(s.Skipped), append(s.Skipped, &Skipped{Reason: why, Example: path})
+		at = len(s.Skipped)
+		s.Skipped = append(s.Skipped, &Skipped{Reason: why, Example: path})
 	}
 	s.Skipped[at].Files++
 	s.Skipped[at].Example = min(s.Skipped[at].Example, path)

@@ -60,7 +60,8 @@ func install(packed province.Packed, dir string, n *localnet.Node) error {
 	if err := b.Unpack(dir); err != nil || n.ConfigFile != "" {
 		return err
 	}
-	n.ConfigFile, n.Pin = filepath.Join(dir, config.File), packed.Pin
+	n.ConfigFile = filepath.Join(dir, config.File)
+	n.Pin = packed.Pin
 	if err := n.Load(); err != nil || packed.Passphrase == "" {
 		return err
 	}

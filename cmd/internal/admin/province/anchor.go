@@ -65,7 +65,9 @@ func (g AnchorGrant) needsTypes() bool {
 func limitCopyMaker(a *list.Anchor) {
 	if a.HasRole(list.RoleCopyMaker) {
 		a.Formats = []string{ofd.Format}
-		a.StatusKeys, a.StatusSigner, a.StatusCoverage = nil, list.SignerSelf, list.Coverage{Kind: list.CoverageNone}
+		a.StatusKeys = nil
+		a.StatusSigner = list.SignerSelf
+		a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}
 }
 
@@ -200,10 +202,13 @@ func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*li
 			return nil, fmt.Errorf("changing anchor %s: %s is not after %s, when it became %s", id, since, a.Since, a.Status)
 		}
 		a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
-		a.Status, a.Since, a.Reason = c.Status, since, c.Reason
+		a.Status = c.Status
+		a.Since = since
+		a.Reason = c.Reason
 	}
 	if !c.CompromisedSince.IsZero() {
-		a.CompromisedSince, a.LastTrustedIndex = c.CompromisedSince, &c.LastTrustedIndex
+		a.CompromisedSince = c.CompromisedSince
+		a.LastTrustedIndex = &c.LastTrustedIndex
 	}
 	return a, l.saveDraft(draft, now)
 }

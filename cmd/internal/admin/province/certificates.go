@@ -132,7 +132,8 @@ func (c *issuer) certifyAll(machines []machine, renew bool) error {
 func (c *issuer) until() time.Time { return c.now.AddDate(0, 0, clustertls.DefaultDays) }
 
 func (c *issuer) certifyMember(m machine, renew bool) error {
-	file, keyFile := c.p.path(m.file(config.ClusterCertificate)), c.p.path(m.file(config.ClusterKey))
+	file := c.p.path(m.file(config.ClusterCertificate))
+	keyFile := c.p.path(m.file(config.ClusterKey))
 	if !renew && keydir.Exists(file) && keydir.Exists(keyFile) {
 		return nil
 	}
@@ -165,7 +166,9 @@ func newKeyFor(certificate string) (*ecdsa.PrivateKey, error) {
 }
 
 func (c *issuer) certifyHTTPS(m machine, renew bool) error {
-	file, keyFile, hosts := c.p.path(m.file(config.HTTPSCertificate)), c.p.path(m.file(config.HTTPSKey)), c.p.hostsOf(m)
+	file := c.p.path(m.file(config.HTTPSCertificate))
+	keyFile := c.p.path(m.file(config.HTTPSKey))
+	hosts := c.p.hostsOf(m)
 	var public *ecdsa.PublicKey
 	if old, err := keydir.Parse(file, clustertls.Parse); err == nil && keydir.Exists(keyFile) {
 		own, ok := old[0].PublicKey.(*ecdsa.PublicKey)
@@ -234,7 +237,8 @@ func (p *Province) pairsOf(m machine) map[string]tlcpcert.Subject {
 }
 
 func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, renew bool) error {
-	paths, open := tlcpcert.Beside(c.p.path(m.file(name)), ""), c.private
+	paths := tlcpcert.Beside(c.p.path(m.file(name)), "")
+	open := c.private
 	old, err := tlcpcert.ReadPair(paths.Certificate)
 	whole := err == nil && keydir.Exists(paths.SignKey) && keydir.Exists(paths.EncryptKey)
 	if whole && !renew && covers(old, subject.Hosts) {

@@ -28,7 +28,8 @@ func (l *TrustList) ImportAnchor(file []byte, i ImportedAnchor, now trust.Time) 
 	if len(i.Types) == 0 && i.needsTypes() {
 		return nil, errors.New("importing an anchor: name a credential type")
 	}
-	i.Certificate, i.CRLs = c, l.CRLAddresses(c)
+	i.Certificate = c
+	i.CRLs = l.CRLAddresses(c)
 	return l.importWithCAs(i, others, now)
 }
 

@@ -33,7 +33,8 @@ func (p *Province) NextAddresses(host string, base int) (Addresses, error) {
 func (p *Province) NodeAt(where string) (found Node, ok bool) {
 	for i, n := range p.current() {
 		if where == n.Host || where == n.ID || where == nodeName(i) {
-			found, ok = n, true
+			found = n
+			ok = true
 		}
 	}
 	return found, ok
@@ -114,7 +115,9 @@ func (p *Province) RemoveNode(id string, protector keyfile.Protector) (request t
 	if !n.Gone && len(p.URLs()) == 1 {
 		return request, fmt.Errorf("removing %s: it is the only node that is left", id)
 	}
-	n.Gone, n.NextPeer, n.Joining = true, "", false
+	n.Gone = true
+	n.NextPeer = ""
+	n.Joining = false
 	r, err := p.savePeer(i, n, "", protector)
 	if err != nil {
 		return request, err
@@ -133,7 +136,10 @@ func (p *Province) MoveNode(id string, to Addresses, protector keyfile.Protector
 		return n, request, fmt.Errorf("moving %s: it was removed", id)
 	}
 	if to.Raft == 0 {
-		to.Raft, to.P2P, to.API, to.Console = n.Raft, n.P2P, n.API, n.Console
+		to.Raft = n.Raft
+		to.P2P = n.P2P
+		to.API = n.API
+		to.Console = n.Console
 	}
 	n.Addresses = to
 	if err := p.checkPlace(n); err != nil {

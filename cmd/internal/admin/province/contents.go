@@ -49,7 +49,8 @@ func (p *Province) sourcesOf(m machine) (map[string]string, error) {
 	}
 	switch {
 	case m.mirror != nil && p.uses(APIConnection):
-		sources[config.UpstreamCA], sources[config.TLCPCA] = TLCPCAFile, TLCPCAFile
+		sources[config.UpstreamCA] = TLCPCAFile
+		sources[config.TLCPCA] = TLCPCAFile
 	case m.mirror != nil && !p.PlainHTTP:
 		sources[config.UpstreamCA] = HTTPSCAFile
 	case m.mirror == nil:
@@ -150,7 +151,8 @@ func (c *contents) changed(signed bool) bool {
 	}
 	old := maps.Clone(c.old.Files)
 	delete(old, bundle.ManifestFile)
-	old[config.File], old[config.SettingsFile] = signedfile.Body(old[config.File]), c.Files[config.SettingsFile]
+	old[config.File] = signedfile.Body(old[config.File])
+	old[config.SettingsFile] = c.Files[config.SettingsFile]
 	return !maps.EqualFunc(old, c.Files, bytes.Equal)
 }
 

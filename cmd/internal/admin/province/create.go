@@ -52,7 +52,8 @@ func Create(dir string, protector keyfile.Protector, o Options) (*Province, erro
 	if err != nil {
 		return nil, err
 	}
-	o.ListKeys, o.ListThreshold = max(o.ListKeys, 1), max(o.ListThreshold, 1)
+	o.ListKeys = max(o.ListKeys, 1)
+	o.ListThreshold = max(o.ListThreshold, 1)
 	if o.ListThreshold > o.ListKeys || o.ListKeys > 9 {
 		return nil, fmt.Errorf("creating a province: list threshold %d of %d keys, want at most 9 keys and a threshold they can reach", o.ListThreshold, o.ListKeys)
 	}
@@ -148,7 +149,8 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 	// Each key costs a key derivation, so they are made in parallel.
 	var g errgroup.Group
 	var ca *sm2sig.PrivateKey
-	private, issuer := make([]*sm2sig.PrivateKey, len(kinds)), p.issuer(protector, time.Now())
+	private := make([]*sm2sig.PrivateKey, len(kinds))
+	issuer := p.issuer(protector, time.Now())
 	for i := range p.Keys {
 		g.Go(func() (err error) {
 			private[i], err = p.Keys[i].generate(p.dir, protector)

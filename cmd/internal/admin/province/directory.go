@@ -66,12 +66,14 @@ func parseSettings(data []byte) (*draftSettings, error) {
 		return nil, err
 	}
 	var shared, nodes []byte
-	into, other := &shared, &nodes
+	into := &shared
+	other := &nodes
 	for line := range bytes.Lines(text) {
 		if topLevel.Match(line) && bytes.HasPrefix(line, []byte("nodes:")) != (into == &nodes) {
 			into, other = other, into
 		}
-		*into, *other = append(*into, line...), append(*other, '\n')
+		*into = append(*into, line...)
+		*other = append(*other, '\n')
 	}
 	d := &draftSettings{own: map[string][]byte{}}
 	if d.shared, err = config.ParseShared(shared); err != nil {
@@ -107,7 +109,8 @@ func (p *Province) SharedSettings() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	d.shared.Audit.Readers, d.shared.API.Allow = p.AuditReaders, allowed(d.shared.API.Allow, all...)
+	d.shared.Audit.Readers = p.AuditReaders
+	d.shared.API.Allow = allowed(d.shared.API.Allow, all...)
 	text, err := d.shared.Render()
 	return string(text), err
 }
@@ -165,7 +168,8 @@ func (p *Province) updateProfile(next *State) error {
 	if err != nil || (own.CA == ca && slices.Equal(own.Nodes, next.URLs())) {
 		return err
 	}
-	own.CA, own.Nodes = ca, next.URLs()
+	own.CA = ca
+	own.Nodes = next.URLs()
 	if err := profile.Write(p.path(profile.File), own); err != nil {
 		return fmt.Errorf("writing %s: %w", profile.File, err)
 	}

@@ -45,7 +45,8 @@ func (e *Enrollment) loadRequest(code trust.Province) error {
 	if r.Code != code {
 		return fmt.Errorf("%s belongs to %s, but %s to %s", RequestFile, r.Code, stateFile, code)
 	}
-	e.Request, e.Digest = *r, digest
+	e.Request = *r
+	e.Digest = digest
 	return nil
 }
 
@@ -95,9 +96,11 @@ func (e *Enrollment) readNewer(raw []byte) (*national.Document, error) {
 // the imported list count, because the request is ahead of the lists during a key change.
 func (e *Enrollment) checkKeys(d *national.Document) error {
 	entry, _ := d.Province(e.Request.Code)
-	listKeys, headKeys := e.Request.ListKeys, e.Request.HeadKeys
+	listKeys := e.Request.ListKeys
+	headKeys := e.Request.HeadKeys
 	if held := e.Entry(); held != nil {
-		listKeys, headKeys = slices.Concat(listKeys, held.ListKeys), slices.Concat(headKeys, held.HeadKeys)
+		listKeys = slices.Concat(listKeys, held.ListKeys)
+		headKeys = slices.Concat(headKeys, held.HeadKeys)
 	}
 	if !SharesKey(entry.ListKeys, listKeys) || !SharesKey(entry.HeadKeys, headKeys) {
 		return trust.Refuse(trust.UnknownKey, "national list %d has other keys for %s than %s; was another request admitted?", d.Sequence, e.Request.Code, RequestFile)
@@ -117,7 +120,10 @@ func (e *Enrollment) Entry() *national.Province {
 // checkTypes rejects credential types that the national list does not grant, and types that look misspelt. A type of 21 characters
 // starts with the 18-character code of the authority that defines it, and that code has a check digit.
 func (e *Enrollment) checkTypes(types []string, force bool) error {
-	const authority, whole = 18, 21
+	const (
+		authority = 18
+		whole     = 21
+	)
 	if force {
 		return nil
 	}
@@ -170,7 +176,8 @@ func (e *Enrollment) signRequest(r Request, protector keyfile.Protector) error {
 	if err != nil {
 		return err
 	}
-	e.Request, e.Digest = *read, digest
+	e.Request = *read
+	e.Digest = digest
 	return keydir.Write(filepath.Join(e.dir, RequestFile), raw)
 }
 

@@ -157,7 +157,13 @@ func gmsslRules(der []byte, encrypts bool) error {
 			rule(!e.Critical, "extension %s is critical", e.Id)
 		}
 	}
-	const signature, commitment, encipherment, certificates, crls = 0, 1, 2, 5, 6
+	const (
+		signature    = 0
+		commitment   = 1
+		encipherment = 2
+		certificates = 5
+		crls         = 6
+	)
 	has := func(bit int) bool { return usage.At(bit) == 1 }
 	if constraints.CA {
 		rule(has(certificates) && !has(signature) && !has(commitment), "the key usage does not fit a CA")

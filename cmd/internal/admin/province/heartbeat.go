@@ -31,7 +31,9 @@ const DefaultInterval = 15 * 60
 // DefaultInterval, unless interval is set. It signs its batches if it brings a status key; otherwise the operator does. An authority that
 // already reports keeps its terms. Bare files need no heartbeats, because they are valid only once they are affirmed.
 func (l *TrustList) SetDefaults(g *AnchorGrant, authority string, hasStatusKey bool, interval *uint32) {
-	signer, coverage, seconds := list.SignerSelf, list.CoverageNone, uint32(DefaultInterval)
+	signer := list.SignerSelf
+	coverage := list.CoverageNone
+	seconds := uint32(DefaultInterval)
 	if slices.Contains(rolesOrIssuer(g.Roles), list.RoleIssuer) {
 		coverage = list.CoverageLog
 	}

@@ -109,7 +109,8 @@ func (p *Import) Save(now trust.Time) error {
 
 // place adds a new anchor to the planned draft, or extends the one with its id.
 func (p *Import) place(r *Imported, c *certs.Certificate) {
-	want, listed := r.Anchor, p.draft.find(r.Anchor.ID)
+	want := r.Anchor
+	listed := p.draft.find(r.Anchor.ID)
 	switch {
 	case listed == nil:
 		r.New = true
@@ -124,7 +125,8 @@ func (p *Import) place(r *Imported, c *certs.Certificate) {
 	gain := func(have *[]string, wanted []string) {
 		for _, x := range wanted {
 			if !slices.Contains(*have, x) {
-				*have, r.Gains = append(slices.Clip(*have), x), append(r.Gains, x)
+				*have = append(slices.Clip(*have), x)
+				r.Gains = append(r.Gains, x)
 			}
 		}
 	}
@@ -155,7 +157,9 @@ func (i *ImportedAnchor) statusKeys(province trust.Province) ([]list.StatusKey, 
 	if err != nil {
 		return nil, err
 	}
-	i.ID, i.Name, i.Authority = cmp.Or(i.ID, r.ID), cmp.Or(i.Name, r.Name), cmp.Or(i.Authority, r.Authority)
+	i.ID = cmp.Or(i.ID, r.ID)
+	i.Name = cmp.Or(i.Name, r.Name)
+	i.Authority = cmp.Or(i.Authority, r.Authority)
 	switch {
 	case r.Province != province:
 		return nil, trust.Refuse(trust.ForeignProvince, "the request is for province %s, but the key directory belongs to %s", r.Province, province)

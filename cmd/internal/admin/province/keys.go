@@ -76,7 +76,8 @@ func (p *Province) ChangeKeys(c KeyChange, protector keyfile.Protector) (*KeyCha
 			return nil, err
 		}
 		*keys = append(*keys, key)
-		done.File, done.ID = p.path(added.File), added.ID
+		done.File = p.path(added.File)
+		done.ID = added.ID
 	}
 	if err := p.signRequest(r, protector); err != nil {
 		return nil, err
@@ -144,14 +145,16 @@ func (p *Province) DroppableKind(prefix string) (Kind, error) {
 	var kinds []Kind
 	for _, k := range p.Keys {
 		if p.inRequest(k) {
-			ids, kinds = append(ids, k.ID), append(kinds, k.Kind)
+			ids = append(ids, k.ID)
+			kinds = append(kinds, k.Kind)
 		} else if len(prefix) >= minKeyPrefix && strings.HasPrefix(k.ID.String(), strings.ToLower(prefix)) &&
 			slices.Contains([]Kind{StorageKey, SecretKey, EncryptionKey}, k.Kind) {
 			return "", fmt.Errorf("once a newer key has replaced it and no data needs it, move %s out of the key directory and run `hutong province pack`", p.path(k.File))
 		}
 	}
 	for _, k := range p.List.Draft.StatusKeys() {
-		ids, kinds = append(ids, k.Key.ID()), append(kinds, StatusKind)
+		ids = append(ids, k.Key.ID())
+		kinds = append(kinds, StatusKind)
 	}
 	at, err := keyWith(ids, prefix, "province")
 	if err != nil {

@@ -86,7 +86,8 @@ func (s *State) newest(kind Kind, mirror string) (k Key) {
 
 // nextKey names the next key of a kind. It skips a file that an interrupted command has left.
 func (s *State) nextKey(dir string, kind Kind, mirror string) Key {
-	format, number := "keys/"+string(kind)+"-%d.pem", len(s.keysOf(kind, mirror))+1
+	format := "keys/" + string(kind) + "-%d.pem"
+	number := len(s.keysOf(kind, mirror)) + 1
 	if mirror != "" {
 		format = ownFile(mirror, filepath.Base(format))
 	}
@@ -112,7 +113,8 @@ func (k *Key) generate(dir string, protector keyfile.Protector) (*sm2sig.Private
 	}
 	key, err := keydir.NewKey(path, heldAs[k.Kind], protector)
 	if err == nil {
-		k.Public, k.ID = key.Public(), key.Public().ID()
+		k.Public = key.Public()
+		k.ID = key.Public().ID()
 	}
 	return key, err
 }
@@ -207,7 +209,8 @@ func (p *Province) inNationalList(k Key) bool {
 // KeyState returns one word for the use of k: current; earlier, if it still decrypts or verifies; requested or dropped, while the national
 // list differs from the request; or retired.
 func (p *Province) KeyState(k Key) string {
-	requested, listed := p.inRequest(k), p.inNationalList(k)
+	requested := p.inRequest(k)
+	listed := p.inNationalList(k)
 	switch {
 	case k.Mirror != "" && !keydir.Exists(p.path(k.File)): // the mirror was removed
 	case requested && !listed:

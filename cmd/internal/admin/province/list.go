@@ -205,7 +205,8 @@ func (l *TrustList) build(d Draft, now trust.Time, days int) (*list.Document, er
 	for _, b := range before {
 		next.Issued = max(next.Issued, b.Issued)
 		if b.Epoch == next.Epoch && b.Number >= next.Number {
-			next.Number, next.Previous = b.Number+1, b.Digest
+			next.Number = b.Number + 1
+			next.Previous = b.Digest
 		}
 	}
 	next.NextUpdate = next.Issued.Add(time.Duration(days) * 24 * time.Hour)
@@ -226,7 +227,10 @@ func (l *TrustList) IsDraft(d *list.Document) bool {
 		return false
 	}
 	same := l.content(l.Draft)
-	same.Number, same.Previous, same.Issued, same.NextUpdate = d.Number, d.Previous, d.Issued, d.NextUpdate
+	same.Number = d.Number
+	same.Previous = d.Previous
+	same.Issued = d.Issued
+	same.NextUpdate = d.NextUpdate
 	built, err := unsigned(same)
 	return err == nil && built.Digest == d.Digest
 }

@@ -54,7 +54,8 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 		return nil, err
 	}
 	d := evaluated.Document
-	problems, expiring := map[string]string{}, map[string]bool{}
+	problems := map[string]string{}
+	expiring := map[string]bool{}
 	for _, r := range slices.Concat(evaluated.Refused, evaluated.Revoked(l.enrollment.National, now)) {
 		problems[r.ID] = trust.Refuse(r.Code, "%s", r.Detail).Error()
 	}
@@ -67,8 +68,11 @@ func (l *TrustList) Anchors(now trust.Time) ([]ListedAnchor, error) {
 		expiring[a.ID] = true
 	}
 	complete, _ := l.ToPublish() // nil if no list is complete
-	published, signed, drafted := encodedAnchors(l.Last()), encodedAnchors(complete), encodedAnchors(d)
-	all, stolen := []ListedAnchor{}, l.Draft.stolenKeys()
+	published := encodedAnchors(l.Last())
+	signed := encodedAnchors(complete)
+	drafted := encodedAnchors(d)
+	all := []ListedAnchor{}
+	stolen := l.Draft.stolenKeys()
 	for _, a := range d.Anchors {
 		c, _ := certs.Parse(a.Certificate) // a Problem if it fails
 		c = cmp.Or(c, new(certs.Certificate))

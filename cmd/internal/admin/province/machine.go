@@ -59,7 +59,9 @@ func (s *State) mirrorMachine(who access.Principal) machine {
 	m := machine{name: who.Name, id: who.Name, mirror: &who}
 	u, _ := url.Parse(cmp.Or(who.Address, "http://"+config.MirrorListen)) // CheckMirror has checked it
 	secure := u.Scheme == "https"
-	m.Host, m.tlcp, m.https = u.Hostname(), secure && s.uses(APIConnection), secure && !s.uses(APIConnection)
+	m.Host = u.Hostname()
+	m.tlcp = secure && s.uses(APIConnection)
+	m.https = secure && !s.uses(APIConnection)
 	m.API, _ = strconv.Atoi(cmp.Or(u.Port(), map[bool]string{false: "80", true: "443"}[secure]))
 	if ip, _ := netip.ParseAddr(m.Host); !ip.IsLoopback() && m.Host != "localhost" {
 		m.Listen = "0.0.0.0" // the address may be that of a gateway
@@ -94,7 +96,8 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 		Keys:        config.Keys{PassphraseFile: where.PassphraseFile, Server: where.KeyServer},
 	}
 	if m.tlcp {
-		c.API.TLCP, c.API.Monitor = new(tlcpcert.Paths), m.listenOn(m.API+monitorOffset)
+		c.API.TLCP = new(tlcpcert.Paths)
+		c.API.Monitor = m.listenOn(m.API + monitorOffset)
 		if at, _ := netip.ParseAddrPort(c.API.Monitor); !at.Addr().IsLoopback() { // else the nodes may share a machine and their ports
 			c.API.Monitor = fmt.Sprint("127.0.0.1:", m.API+monitorOffset)
 		}
@@ -102,7 +105,8 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 	}
 	sections := []string{m.name}
 	if m.mirror != nil {
-		c.Mirror, c.API.Region = &config.Mirror{Home: p.URLs()}, m.mirror.Region
+		c.Mirror = &config.Mirror{Home: p.URLs()}
+		c.API.Region = m.mirror.Region
 		c.Keys.Server = ""
 		if allow := draft.shared.API.Allow; allow != nil {
 			c.API.Allow = allowed(allow, m)

@@ -50,8 +50,10 @@ var reserved = regexp.MustCompile(`^(` + allNodes + `|(node|[0-9]{6})-[0-9]+)$`)
 // PutMirror admits a mirror in the draft, with its own token and keys, or gives an admitted one the Region, Address and SubjectKeys of who.
 // The default region is the province. Call Pack afterwards.
 func (p *Province) PutMirror(who access.Principal, protector keyfile.Protector) (access.Principal, error) {
-	who.Role, who.Machine = access.RoleMirror, true
-	who.Region, who.Address = cmp.Or(who.Region, string(p.Code)), strings.TrimRight(who.Address, "/")
+	who.Role = access.RoleMirror
+	who.Machine = true
+	who.Region = cmp.Or(who.Region, string(p.Code))
+	who.Address = strings.TrimRight(who.Address, "/")
 	if err := p.checkMirror(who); err != nil {
 		return who, err
 	}
@@ -60,7 +62,9 @@ func (p *Province) PutMirror(who access.Principal, protector keyfile.Protector) 
 		return who, err
 	case old.Name != "":
 		return access.ChangeMirror(p.TokensFile(), who.Name, func(m *access.Principal) {
-			m.Region, m.Address, m.SubjectKeys = who.Region, who.Address, who.SubjectKeys
+			m.Region = who.Region
+			m.Address = who.Address
+			m.SubjectKeys = who.SubjectKeys
 		})
 	}
 	if err := p.checkProtector(protector); err != nil {
@@ -123,7 +127,8 @@ func (p *Province) createMirror(name, token string, protector keyfile.Protector)
 
 // newMirrorProtector gives a mirror a random passphrase, which protector protects.
 func (p *Province) newMirrorProtector(name string, protector keyfile.Protector) (keyfile.Protector, error) {
-	random, file := make([]byte, 16), p.path(ownFile(name, keydir.OwnPassphrase))
+	random := make([]byte, 16)
+	file := p.path(ownFile(name, keydir.OwnPassphrase))
 	_, _ = rand.Read(random) // never fails
 	own := keyfile.Protector{Passphrase: hex.AppendEncode(nil, random), Rounds: bundle.Rounds}
 	encrypted, err := protector.EncryptOffline(file, own.Passphrase)

@@ -28,7 +28,8 @@ func TestOnePin(t *testing.T) {
 	w.join()
 	w.addNode("")
 	for _, name := range []string{"node-1", "node-4"} {
-		cfg, b := w.installed(name), trusttest.Must(bundle.Open(w.province.BundleFile(name)))
+		cfg := w.installed(name)
+		b := trusttest.Must(bundle.Open(w.province.BundleFile(name)))
 		if cfg.Pin() != first.Digest || !bytes.Equal(b.Files[config.NationalFile], first.Raw) || b.National != 2 {
 			t.Errorf("%s pins %s and names list %d, want the first list %s and the number 2", name, cfg.Pin().Short(), b.National, first.Digest.Short())
 		}
@@ -160,7 +161,10 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 			}
 		}
 	}
-	one, two, three, four := "310000-1 127.0.0.1:7101", "310000-2 127.0.0.1:7102", "310000-3 127.0.0.1:7103", "310000-4 127.0.0.1:7104"
+	one := "310000-1 127.0.0.1:7101"
+	two := "310000-2 127.0.0.1:7102"
+	three := "310000-3 127.0.0.1:7103"
+	four := "310000-4 127.0.0.1:7104"
 	same("at first", one, two, three)
 	w.addNode("")
 	files = append(files, w.configFile("node-4"))

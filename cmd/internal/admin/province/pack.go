@@ -146,7 +146,8 @@ func (p *Province) writeBundles(due []*contents, protector keyfile.Protector, si
 		return nil, err
 	}
 	var g errgroup.Group
-	nodes, written := bundle.NewEncrypter(protector, p.ClusterID), make([]Packed, len(due))
+	nodes := bundle.NewEncrypter(protector, p.ClusterID)
+	written := make([]Packed, len(due))
 	for i, c := range due {
 		g.Go(func() (err error) {
 			encrypter := nodes
@@ -176,7 +177,8 @@ func (p *Province) writeBundles(due []*contents, protector keyfile.Protector, si
 func (p *Province) encrypt(c *contents, encrypter *bundle.Encrypter, protector keyfile.Protector) (err error) {
 	for _, name := range slices.Sorted(maps.Keys(c.sources)) {
 		content := c.Files[name]
-		origin, encrypted := bundle.File{Name: name, Digest: sm3.Sum(content)}, keyfile.ProtectionOf(content) == keyfile.ByPassphrase
+		origin := bundle.File{Name: name, Digest: sm3.Sum(content)}
+		encrypted := keyfile.ProtectionOf(content) == keyfile.ByPassphrase
 		switch {
 		case !bundle.IsSecret(name, content):
 			continue
@@ -197,8 +199,10 @@ func (p *Province) encrypt(c *contents, encrypter *bundle.Encrypter, protector k
 }
 
 func (p *Province) writeBundle(c *contents, signers []*sm2sig.PrivateKey) (done Packed, err error) {
-	done, c.Serial = Packed{Name: c.name, Mirror: c.mirror != nil, File: p.BundleFile(c.name)}, p.Serial
-	done.First, done.Changed = c.newPassphrase(), c.changed(p.SignedConfiguration)
+	done = Packed{Name: c.name, Mirror: c.mirror != nil, File: p.BundleFile(c.name)}
+	c.Serial = p.Serial
+	done.First = c.newPassphrase()
+	done.Changed = c.changed(p.SignedConfiguration)
 	if p.SignedConfiguration {
 		if done.Pin, err = c.signConfig(signers[0]); err != nil {
 			return done, err

@@ -76,7 +76,8 @@ func TestContentOfABundle(t *testing.T) {
 func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	w := newWorld(t, province.Options{SignedConfiguration: true})
 	w.join()
-	p, before := w.province, w.bundle("node-1")
+	p := w.province
+	before := w.bundle("node-1")
 	for _, kind := range []province.Kind{province.SubjectKey, province.EncryptionKey, province.StorageKey, province.AuditKey, province.SecretKey, province.ConfigKey} {
 		if _, err := p.Rotate(kind, "", keyfile.Under("wrong"), now); err == nil {
 			t.Errorf("Rotate(%s) accepts a wrong passphrase", kind)
@@ -89,7 +90,8 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 		t.Errorf("DroppableKind(the old secret) = %v, want the advice to move its file", err)
 	}
 	trusttest.Must(0, os.Remove(filepath.Join(p.Dir(), "keys/secret-1.pem"))) // destroyed
-	cfg, after := w.installed("node-1"), w.bundle("node-1")
+	cfg := w.installed("node-1")
+	after := w.bundle("node-1")
 	w.wantFiles("node-1", "audit-2.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem encryption-2.pem head-1.pem https-key.pem https.pem "+
 		"manifest.json national.json node.yaml operator-1.pem peer.pem secret-2.pem settings.json storage-1.pem storage-2.pem subject-1.pem subject-2.pem")
 	if after.Serial <= before.Serial || !bytes.Equal(after.Files["head-1.pem"], before.Files["head-1.pem"]) {
@@ -113,14 +115,16 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 func TestBundleOfAMirror(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
-	p, who := w.province, access.Principal{Name: "pudong", Address: "https://10.31.5.1:8100/"}
+	p := w.province
+	who := access.Principal{Name: "pudong", Address: "https://10.31.5.1:8100/"}
 	for _, name := range []string{"node-1", "310000-4", "all", "../x"} {
 		if _, err := p.PutMirror(access.Principal{Name: name}, protector); err == nil {
 			t.Errorf("PutMirror(%s) = nil, want an error", name)
 		}
 	}
 	trusttest.Must(p.PutMirror(who, protector))
-	cfg, member := w.installed("pudong"), w.installed("node-1")
+	cfg := w.installed("pudong")
+	member := w.installed("node-1")
 	w.wantFiles("pudong", "audit-1.pem https-key.pem https.pem manifest.json mirror.token national.json node.yaml settings.json storage-1.pem upstream-ca.pem")
 	if !slices.Equal(cfg.Mirror.Home, p.URLs()) || !strings.HasPrefix(cfg.Mirror.Home[0], "https://") || cfg.API.Region != "310000" {
 		t.Errorf("the mirror has the home %q and the region %q, want the nodes by HTTPS and the province", cfg.Mirror.Home, cfg.API.Region)
@@ -168,7 +172,8 @@ func TestKubernetes(t *testing.T) {
 	hosts := []string{"10.31.0.1", "10.31.0.2", "10.31.0.3"}
 	w := newWorld(t, province.Options{Nodes: trusttest.Must(province.Layout(hosts, province.BasePort, 0))})
 	w.join()
-	manifest, p := string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/hutong.yaml"))), w.province
+	manifest := string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/hutong.yaml")))
+	p := w.province
 	secrets := func(manifest string) (err error) {
 		w.write("hutong.yaml", manifest)
 		if err = p.Place(province.Placement{Kubernetes: filepath.Join(p.Dir(), "hutong.yaml")}, nil); err == nil {
@@ -205,7 +210,8 @@ func TestKubernetes(t *testing.T) {
 }
 
 func TestCreateAmongOtherFiles(t *testing.T) {
-	dir, o := t.TempDir(), province.Options{Code: shanghai, Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 0))}
+	dir := t.TempDir()
+	o := province.Options{Code: shanghai, Nodes: trusttest.Must(province.Layout([]string{"10.0.0.1"}, 7100, 0))}
 	for _, name := range []string{config.NationalFile, province.RequestFile} {
 		trusttest.Must(0, os.WriteFile(filepath.Join(dir, name), []byte("unrelated"), 0o600))
 	}

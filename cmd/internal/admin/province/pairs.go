@@ -94,7 +94,8 @@ func RequestPair(file, name string, protector keyfile.Protector) (path string, r
 
 // privateCA opens the CA of TLCPCAFile, and creates it if that file is missing.
 func (t TLCP) privateCA(protector keyfile.Protector, now time.Time) (*tlcpcert.Authority, error) {
-	file, keyFile := filepath.Join(t.p.dir, TLCPCAFile), filepath.Join(t.p.dir, tlcpCAKey)
+	file := filepath.Join(t.p.dir, TLCPCAFile)
+	keyFile := filepath.Join(t.p.dir, tlcpCAKey)
 	if !keydir.Exists(file) {
 		key, err := loadOrCreateKey(keyFile, keyclient.RoleCA, protector)
 		if err != nil {

@@ -58,13 +58,16 @@ func (p *Province) FinishPeer(node string, protector keyfile.Protector) (*Rotati
 	if p.List.Last() == nil || !slices.ContainsFunc(p.List.Last().Peers, func(l national.Peer) bool { return l.ID == n.NextPeer }) {
 		return nil, fmt.Errorf("finishing the rotation of %s: no published trust list names its new peer; run `hutong province publish` first", node)
 	}
-	n.Peer, n.NextPeer, n.PeerKeys = n.NextPeer, "", n.PeerKeys+1
+	n.Peer = n.NextPeer
+	n.NextPeer = ""
+	n.PeerKeys = n.PeerKeys + 1
 	return p.savePeer(i, n, peerFile(i, n.PeerKeys), protector)
 }
 
 // newPeer creates the peer key of n, the i-th node, for a number of rotations. It takes over a key that an interrupted call has left.
 func (p *Province) newPeer(i int, n Node, replaced int, protector keyfile.Protector) (id string, err error) {
-	path, open := p.path(peerFile(i, replaced)), keyfile.NewIdentity
+	path := p.path(peerFile(i, replaced))
+	open := keyfile.NewIdentity
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return "", err
 	}

@@ -24,14 +24,17 @@ func (l *TrustList) review(d *list.Document, now trust.Time) *signing.Preview {
 // Review shows a signer how d differs from before, which may be nil. The national list n must have the province of d.
 // It warns of anchors that nodes will reject, that expire soon or before the list, or whose names suggest another province.
 func Review(before, d *list.Document, n *national.Document, now trust.Time) *signing.Preview {
-	old, draft := &list.List{}, draftOf(d)
+	old := &list.List{}
+	draft := draftOf(d)
 	if before != nil {
 		old = &before.List
 	}
 	entry, _ := n.Province(d.Province)
 	preview := &signing.Preview{Title: phrase.New("trust list %d of %s", d.Number, d.Province), NextUpdate: d.NextUpdate}
-	changes, types := review.Compare(old, &d.List), n.Types()
-	preview.Changes, preview.Summary = review.NameTypes(types, changes.Lines()), changes.Summarize()
+	changes := review.Compare(old, &d.List)
+	types := n.Types()
+	preview.Changes = review.NameTypes(types, changes.Lines())
+	preview.Summary = changes.Summarize()
 	for i := range preview.Summary {
 		preview.Summary[i].Lines = review.NameTypes(types, preview.Summary[i].Lines)
 	}
@@ -57,7 +60,8 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 			warn("anchor %s can sign nothing new: %s", r.ID, phrase.Message(r.Detail))
 		}
 	}
-	known, stolen := draftOf(&list.Document{List: *old}).stolenKeys(), draft.stolenKeys()
+	known := draftOf(&list.Document{List: *old}).stolenKeys()
+	stolen := draft.stolenKeys()
 	for _, a := range d.Anchors {
 		if with := stolen[a.ID]; with != "" && known[a.ID] == "" {
 			warn("anchor %s has the stolen key of anchor %s, so the theft applies to it too", a.ID, with)

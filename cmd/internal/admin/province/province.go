@@ -129,7 +129,8 @@ func (p *Province) path(name string) string { return filepath.Join(p.dir, name) 
 // change applies edit to a copy of the State and stores that. If either fails, the State stays as it was.
 func (p *Province) change(edit func(s *State) error) error {
 	s := p.State
-	s.Nodes, s.Keys = slices.Clone(s.Nodes), slices.Clone(s.Keys)
+	s.Nodes = slices.Clone(s.Nodes)
+	s.Keys = slices.Clone(s.Keys)
 	if err := edit(&s); err != nil {
 		return err
 	}

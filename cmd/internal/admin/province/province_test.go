@@ -211,7 +211,8 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 	draft := &w.province.List.Draft.Anchors
 	own := (*draft)[slices.IndexFunc(*draft, func(a list.Anchor) bool { return a.ID == "police" })]
 	shared := own
-	shared.ID, shared.StatusKeys = "shared", nil
+	shared.ID = "shared"
+	shared.StatusKeys = nil
 	*draft = append(*draft, shared)
 	if got := w.province.List.Draft.SameKey(&own); !slices.Equal(got, []string{"shared"}) {
 		t.Errorf("SameKey(police) = %q, want only shared", got)

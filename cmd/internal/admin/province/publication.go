@@ -128,7 +128,8 @@ func (f *Publication) Sign(key *sm2sig.PrivateKey) (*signing.Progress, error) {
 	progress.Again = len(raw) == len(f.Signing.Raw)
 	f.Signing = d
 	if progress.Complete {
-		f.List, f.Signing = d, nil
+		f.List = d
+		f.Signing = nil
 	}
 	return progress, nil
 }

@@ -25,7 +25,8 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 			t.Fatalf("the draft has %d roots, want the old certificate and the new", len(c.Draft.Roots))
 		}
 		roots := []*certs.Certificate{trusttest.Must(certs.Parse(c.Draft.Roots[0])), trusttest.Must(certs.Parse(c.Draft.Roots[1]))}
-		pool, old := certs.NewPool(roots, []*certs.Certificate{renewed}), trusttest.Must(certs.Parse(first))
+		pool := certs.NewPool(roots, []*certs.Certificate{renewed})
+		old := trusttest.Must(certs.Parse(first))
 		if _, err := pool.Path(old, certs.PathOptions{At: now, FirstIsCertificateIssuer: true}, nil); err != nil {
 			t.Errorf("Path(the old CA, at the founding) = %v", err)
 		}

@@ -70,7 +70,8 @@ func (r *Request) check() error {
 // describeNodes puts into r where other provinces and the coordinator reach the nodes.
 func (s *State) describeNodes(r *Request, dir string) error {
 	ca, err := s.serverCA(dir)
-	r.Peers, r.API = s.peers(), national.NewAPI(s.URLs(), ca)
+	r.Peers = s.peers()
+	r.API = national.NewAPI(s.URLs(), ca)
 	return err
 }
 

@@ -118,7 +118,8 @@ func (t TLCP) Revoke(pairs []*tlcp.Peer) (r Revocation, err error) {
 	if err := t.checkUnused(tlcp.NewAuthorities(nil, r.Keys...)); err != nil {
 		return r, err
 	}
-	caFile, tokens := filepath.Join(t.p.dir, TLCPCAFile), filepath.Join(t.p.dir, TokensFile)
+	caFile := filepath.Join(t.p.dir, TLCPCAFile)
+	tokens := filepath.Join(t.p.dir, TokensFile)
 	text, err := keydir.Parse(caFile, func(text []byte) ([]byte, error) { return tlcpcert.Revoke(text, r.Keys) })
 	if err != nil {
 		return r, err

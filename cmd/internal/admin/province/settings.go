@@ -74,7 +74,10 @@ func (p *Province) SignSettings(d settings.Document, inForce uint64, protector k
 	if err != nil {
 		return nil, err
 	}
-	d.Province, d.Cluster, d.Number, d.Issued = p.Code, p.ClusterID.String(), inForce+1, now
+	d.Province = p.Code
+	d.Cluster = p.ClusterID.String()
+	d.Number = inForce + 1
+	d.Issued = now
 	d.Access = append([]access.Principal{}, d.Access...)
 	raw, err := settings.Sign(d, key)
 	if err != nil {
@@ -102,7 +105,8 @@ func (p *Province) SignedSettings(protector keyfile.Protector) ([]byte, error) {
 	}
 	if last != nil {
 		drafted := byEntry(d.Access)
-		d.Shared, d.Access = last.Shared, slices.DeleteFunc(last.Access, func(e access.Principal) bool { return drafted[e.Entry()].Name == "" })
+		d.Shared = last.Shared
+		d.Access = slices.DeleteFunc(last.Access, func(e access.Principal) bool { return drafted[e.Entry()].Name == "" })
 	}
 	signed, err := p.SignSettings(d, 0, protector, trust.TimeOf(time.Now()))
 	if err != nil {
@@ -149,7 +153,8 @@ func byEntry(all []access.Principal) map[string]access.Principal {
 // SettingsChanges describes how d differs from last, which may be nil. It is empty if they have the same content.
 func SettingsChanges(last *settings.Signed, d settings.Document) (changes []phrase.Text) {
 	old := cmp.Or(last, new(settings.Signed))
-	before, after := byEntry(old.Access), byEntry(d.Access)
+	before := byEntry(old.Access)
+	after := byEntry(d.Access)
 	for _, e := range old.Access {
 		if !e.Equal(after[e.Entry()]) {
 			changes = append(changes, phrase.New("- access of %s", DescribeAccess(e)))
@@ -187,7 +192,8 @@ func DescribeAccess(e access.Principal) string {
 // diffLines returns the lines that only one of two YAML texts has, marked - and +. Each line follows the lines that enclose it, so that
 // equal lines in different blocks are told apart.
 func diffLines(old, new string) (diff []string) {
-	before, after := pathLines(old), pathLines(new)
+	before := pathLines(old)
+	after := pathLines(new)
 	for _, line := range before {
 		if !slices.Contains(after, line) {
 			diff = append(diff, "- "+line)
@@ -205,14 +211,17 @@ func pathLines(text string) (lines []string) {
 	var path []string
 	var depths []int
 	for line := range strings.Lines(text) {
-		content, depth := strings.TrimSpace(line), len(line)-len(strings.TrimLeft(line, " -"))
+		content := strings.TrimSpace(line)
+		depth := len(line) - len(strings.TrimLeft(line, " -"))
 		if content == "" {
 			continue
 		}
 		for len(depths) > 0 && depths[len(depths)-1] >= depth {
-			path, depths = path[:len(path)-1], depths[:len(depths)-1]
+			path = path[:len(path)-1]
+			depths = depths[:len(depths)-1]
 		}
-		path, depths = append(path, content), append(depths, depth)
+		path = append(path, content)
+		depths = append(depths, depth)
 		if !strings.HasSuffix(content, ":") {
 			lines = append(lines, strings.Join(path, " "))
 		}

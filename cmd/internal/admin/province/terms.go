@@ -58,7 +58,8 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	if a.Formats, err = changedSet("format", a.Formats, added, dropped); err != nil {
 		return nil, nil, err
 	}
-	a.Name, a.Since = cmp.Or(t.Name, a.Name), cmp.Or(t.Since, a.Since)
+	a.Name = cmp.Or(t.Name, a.Name)
+	a.Since = cmp.Or(t.Since, a.Since)
 	a.StatusSigner = cmp.Or(t.Signer, a.StatusSigner)
 	if t.Coverage != "" && t.Coverage != a.StatusCoverage.Kind {
 		a.StatusCoverage = list.Coverage{Kind: t.Coverage}
@@ -124,9 +125,13 @@ func formatNames(names []string) ([]string, error) {
 
 // DiscardRules resets everything that the command set changes to the last published list. Keys stay, because the nodes may have them.
 func (l *TrustList) DiscardRules(now trust.Time) error {
-	draft, last := l.Draft.clone(), cmp.Or(l.Last(), new(list.Document))
-	draft.ApprovalAbove, draft.Codes, draft.Counter = last.ApprovalAbove, last.Codes, last.Counter
-	draft.CompleteTypes, draft.OpenedTypes = last.CompleteTypes, last.OpenedTypes
+	draft := l.Draft.clone()
+	last := cmp.Or(l.Last(), new(list.Document))
+	draft.ApprovalAbove = last.ApprovalAbove
+	draft.Codes = last.Codes
+	draft.Counter = last.Counter
+	draft.CompleteTypes = last.CompleteTypes
+	draft.OpenedTypes = last.OpenedTypes
 	return l.saveDraft(draft, now)
 }
 

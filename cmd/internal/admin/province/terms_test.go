@@ -63,7 +63,8 @@ func TestBorrowedNames(t *testing.T) {
 		name string
 		want int
 	}{{"公安局", 0}, {"上海市公安局", 0}, {"浙江省公安厅", 1}} {
-		name, want := test.name, test.want
+		name := test.name
+		want := test.want
 		if _, _, err := w.province.List.ChangeTerms("police", province.AnchorTerms{Name: name}, now); err != nil {
 			t.Fatal(err)
 		}

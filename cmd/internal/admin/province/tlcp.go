@@ -49,7 +49,8 @@ func (p *Province) SetTLCP(connections []Connection, hosts []string, protector k
 		}
 	}
 	return p.change(func(s *State) error {
-		s.TLCPConnections, s.Hosts = union(connections, nil), union(s.Hosts, hosts)
+		s.TLCPConnections = union(connections, nil)
+		s.Hosts = union(s.Hosts, hosts)
 		return nil
 	})
 }

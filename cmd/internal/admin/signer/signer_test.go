@@ -20,8 +20,10 @@ import (
 )
 
 const (
-	now            trust.Time = 1_800_000_000
-	wang, li, zhao            = 0, 1, 2
+	now  trust.Time = 1_800_000_000
+	wang            = 0
+	li              = 1
+	zhao            = 2
 )
 
 var protector = keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
@@ -67,7 +69,10 @@ func newCountry(t *testing.T) *country {
 
 // list returns a successor of before, issued at now + second. It has two valid signatures, which the signer must not rely on.
 func (c *country) list(before *national.Document, second int) *national.Document {
-	return c.Successor(before, func(l *national.List) { l.Issued, l.Operator = now+trust.Time(second), fmt.Sprint("list ", second) })
+	return c.Successor(before, func(l *national.List) {
+		l.Issued = now + trust.Time(second)
+		l.Operator = fmt.Sprint("list ", second)
+	})
 }
 
 func (c *country) honest() node { return node{[]*national.Document{c.first}, c.sent} }
@@ -79,7 +84,8 @@ func (c *country) sign(who int, n node, d *national.Document) error {
 		return err
 	}
 	defer s.Close()
-	s.Abandon, s.Lost = c.abandon, c.lost
+	s.Abandon = c.abandon
+	s.Lost = c.lost
 	plan, err := s.Plan(d)
 	if err != nil {
 		return err
@@ -104,7 +110,8 @@ func (c *country) complete() []*draft.Draft {
 
 func TestNodeShowsTwoDrafts(t *testing.T) {
 	c := newCountry(t)
-	a, b := c.list(c.first, 1), c.list(c.first, 2)
+	a := c.list(c.first, 1)
+	b := c.list(c.first, 2)
 	c.want("", c.sign(wang, c.silent(), a))
 	c.want("", c.sign(li, c.silent(), b))
 	c.want("", c.sign(zhao, c.silent(), a))
@@ -137,7 +144,8 @@ func TestDefeatedListFreesItsSigner(t *testing.T) {
 func TestNoOrderCompletesTwoLists(t *testing.T) {
 	completed := 0
 	for seed := range uint64(12) {
-		c, r := newCountry(t), rand.New(rand.NewPCG(seed, 0))
+		c := newCountry(t)
+		r := rand.New(rand.NewPCG(seed, 0))
 		lists := []*national.Document{c.list(c.first, 0), c.list(c.first, 1), c.list(c.first, 2), c.list(c.first, 3)}
 		c.abandon = true
 		for range 14 {
@@ -158,7 +166,8 @@ func TestNoOrderCompletesTwoLists(t *testing.T) {
 
 func TestNodeShowsAnotherChain(t *testing.T) {
 	c := newCountry(t)
-	second, rival := c.list(c.first, 1), c.list(c.first, 2)
+	second := c.list(c.first, 1)
+	rival := c.list(c.first, 2)
 	third := c.list(second, 3)
 	c.want("", c.sign(zhao, node{chain: []*national.Document{c.first, second}}, third))
 
@@ -173,7 +182,8 @@ func TestNodeShowsAnotherChain(t *testing.T) {
 // Wang and Li have signed rivals, and Zhao's key is lost. Only the signer of the earlier one may move.
 func TestLostKeyHelpsToDefeat(t *testing.T) {
 	c := newCountry(t)
-	a, b := c.list(c.first, 1), c.list(c.first, 2)
+	a := c.list(c.first, 1)
+	b := c.list(c.first, 2)
 	c.want("", errors.Join(c.sign(wang, c.silent(), a), c.sign(li, c.silent(), b)))
 	c.abandon = true
 	c.want(trust.Equivocation, c.sign(wang, c.honest(), b))
@@ -185,7 +195,8 @@ func TestLostKeyHelpsToDefeat(t *testing.T) {
 // Wang has signed the lists 2 and 3 as files, and has never used a node. A node shows him list 1 as the one in force.
 func TestNodeShowsAnOldList(t *testing.T) {
 	c := newCountry(t)
-	second, rival := c.list(c.first, 1), c.list(c.first, 2)
+	second := c.list(c.first, 1)
+	rival := c.list(c.first, 2)
 	c.want("", signer.Note(c.files[wang], second.Raw, nil))
 	c.want(trust.Equivocation, c.sign(wang, c.silent(), rival))
 	c.want("", signer.Note(c.files[wang], c.list(second, 3).Raw, nil))
@@ -205,7 +216,8 @@ func TestPlanRefuses(t *testing.T) {
 
 func TestFilesAndNodesShareOneMemory(t *testing.T) {
 	c := newCountry(t)
-	a, b := c.list(c.first, 1), c.list(c.first, 2)
+	a := c.list(c.first, 1)
+	b := c.list(c.first, 2)
 	c.want("", signer.Note(c.files[wang], b.Raw, nil))
 	c.want(trust.Equivocation, signer.Note(c.files[wang], a.Raw, nil))
 	c.want("", signer.Note(c.files[wang], a.Raw, func(d trust.Digest) bool { return d == b.Digest }))
@@ -253,7 +265,8 @@ func TestChoose(t *testing.T) {
 	emergency := c.Successor(c.first, func(l *national.List) {
 		p := &l.Provinces[0]
 		p.History = []national.Period{{Status: p.Status, Since: p.Since}}
-		p.Status, p.Since = national.Suspended, now
+		p.Status = national.Suspended
+		p.Since = now
 	})
 	c.want("", c.sign(wang, c.silent(), c.list(c.first, 5)))
 	c.want("", c.sign(zhao, c.silent(), c.list(c.first, 6)))

@@ -116,7 +116,8 @@ func newestPublished(dir string) (epoch, number uint64, err error) {
 			s, _ := strconv.ParseUint(m[1], 10, 64) // 0 if the name has no epoch
 			n, _ := strconv.ParseUint(m[2], 10, 64)
 			if s > epoch || (s == epoch && n > number) {
-				epoch, number = s, n
+				epoch = s
+				number = n
 			}
 		}
 	}

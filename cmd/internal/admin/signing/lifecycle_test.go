@@ -77,7 +77,8 @@ func TestLoad(t *testing.T) {
 // Only a valid signature of a listed key under its own id counts, and a bad copy does not block a good one.
 func TestMerge(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key.pem")
-	first, second := must(keydir.NewKey(file, keyclient.RoleList, protector)), must(sm2sig.Generate(nil))
+	first := must(keydir.NewKey(file, keyclient.RoleList, protector))
+	second := must(sm2sig.Generate(nil))
 	l := load(t, nil, signing.Quorum{Keys: []national.Key{{Key: first.Public()}, {Key: second.Public()}}, Threshold: 2})
 	must(l.Sign(file, protector, 0, signing.DefaultDays))
 

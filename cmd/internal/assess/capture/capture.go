@@ -94,7 +94,9 @@ func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error
 		cmd.Args = append(cmd.Args, "-e", f)
 	}
 	hash := sm3.New()
-	cmd.Stdin, cmd.Env = io.TeeReader(file, hash), []string{"HOME=/nonexistent"} // neither passphrases nor personal preferences
+	// neither passphrases nor personal preferences
+	cmd.Stdin = io.TeeReader(file, hash)
+	cmd.Env = []string{"HOME=/nonexistent"}
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -129,11 +131,13 @@ func (p packet) number(field string) int {
 }
 
 func summarize(lines io.Reader, own []trust.Digest) (*Summary, error) {
-	s, streams := new(Summary), map[string]*Group{}
+	s := new(Summary)
+	streams := map[string]*Group{}
 	scanner := bufio.NewScanner(lines)
 	scanner.Buffer(nil, maxLineBytes)
 	for scanner.Scan() {
-		values, p := bytes.Split(scanner.Bytes(), []byte("\t")), packet{}
+		values := bytes.Split(scanner.Bytes(), []byte("\t"))
+		p := packet{}
 		if len(values) != len(fields) || len(streams) > maxConnections {
 			return nil, errOutput
 		}
@@ -161,11 +165,19 @@ func summarize(lines io.Reader, own []trust.Digest) (*Summary, error) {
 
 // observe adds a packet to a group of one connection.
 func (g *Group) observe(p packet, own []trust.Digest) {
-	const syn, ack, alert, serverHello, certificateVerify = 0x02, 0x10, "150101", "2", "15"
+	const (
+		syn               = 0x02
+		ack               = 0x10
+		alert             = "150101"
+		serverHello       = "2"
+		certificateVerify = "15"
+	)
 	if p.number("tcp.flags")&(syn|ack) == syn {
 		g.Port = p.number("tcp.dstport")
 	}
-	from, size, messages := p.number("tcp.srcport"), p.number("tcp.len"), p.list("tls.handshake.type")
+	from := p.number("tcp.srcport")
+	size := p.number("tcp.len")
+	messages := p.list("tls.handshake.type")
 	switch {
 	case size == 0:
 		return

@@ -50,7 +50,9 @@ Give only credentials from the authority's own records: the command does not ver
 				return fmt.Errorf("credential %d: %w", i+1, err)
 			}
 			if !seen[issuance.Subject] {
-				seen[issuance.Subject], events, read = true, append(events, issuance), append(read, of)
+				seen[issuance.Subject] = true
+				events = append(events, issuance)
+				read = append(read, of)
 			}
 		}
 		if slices.ContainsFunc([]string{"expires", "effective", "identifier"}, c.Flags().Changed) {

@@ -82,7 +82,8 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 	case err != nil:
 		return "", err
 	case read.Identifier != "": // it reaches every form, even if the handle does not belong to it
-		f.identifier, f.start = identifier.Verbatim+read.Identifier, read.NotBefore
+		f.identifier = identifier.Verbatim + read.Identifier
+		f.start = read.NotBefore
 		f.number = cmp.Or(f.number, statement.LocalNumber(read.Identifier, read.Authority, read.Face))
 	case len(read.Handle) == statuslog.HandleSize:
 		f.handle = hex.EncodeToString(read.Handle)

@@ -128,7 +128,9 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 func statementsAbout(ranges []signedRange, e statuslog.Event, shown *trust.Subject) (all []statement.Statement, _ error) {
 	for _, r := range ranges {
 		own := statement.Statement{Event: e, Own: stateOf(r.Statuses), Linked: cmp.Or(r.licence(), shown)}
-		own.Kind, own.Subject, own.Corrects = statuslog.KindFile, r.Subject, nil
+		own.Kind = statuslog.KindFile
+		own.Subject = r.Subject
+		own.Corrects = nil
 		switch {
 		case e.Status == statuslog.StatusValid && !r.adverse():
 			continue

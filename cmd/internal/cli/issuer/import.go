@@ -96,8 +96,11 @@ func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL)
 		if err != nil {
 			return nil, err
 		}
-		out.New, out.Changed, out.Lifted = out.New+part.New, out.Changed+part.Changed, out.Lifted+part.Lifted
-		out.Kept, out.Batches = part.Kept, out.Batches+len(part.Receipts)
+		out.New = out.New + part.New
+		out.Changed = out.Changed + part.Changed
+		out.Lifted = out.Lifted + part.Lifted
+		out.Kept = part.Kept
+		out.Batches = out.Batches + len(part.Receipts)
 		switch {
 		case part.Complete:
 			return out, nil

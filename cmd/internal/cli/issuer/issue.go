@@ -47,7 +47,8 @@ func issuerIssue() *cobra.Command {
 	c := cli.Command("issue TYPE", cobra.ExactArgs(1), "Sign a credential and print it as the text of a QR code")
 	c.Long = `TYPE is the name of a credential type, such as 机动车驾驶证, or its code. A node is asked only for a name, an identifier or --register.`
 	dir := cli.DirFlag(c, "the authority's key directory")
-	address, tokenFile := cli.OptionalNodeFlag(c), cli.TokenFlag(c, authorityToken)
+	address := cli.OptionalNodeFlag(c)
+	tokenFile := cli.TokenFlag(c, authorityToken)
 	c.Flags().StringVar(&id, "identifier", "", "the licence's 证照标识, if it has one, so that all its forms share one status (default: the claim 证照标识)")
 	c.Flags().BoolVar(&register, "register", false, "log the content, so that the credential stays valid after a theft of the key")
 	operatorFlag(c)
@@ -82,7 +83,8 @@ func issuerIssue() *cobra.Command {
 			return errors.New("--identifier differs from the claim 证照标识")
 		}
 		s := &sender{dir: *dir, authority: f, opened: true, notices: cli.Stderr(c)}
-		derive, supersede := id != "" && handle == "", statement.Version(id) > 1 && *address != ""
+		derive := id != "" && handle == ""
+		supersede := statement.Version(id) > 1 && *address != ""
 		if derive || supersede || register {
 			if s.node, s.token, err = dial(*address, *tokenFile); err != nil {
 				return fmt.Errorf("an identifier and --register need a node: %w", err)
@@ -177,7 +179,8 @@ func lifetime(claims *authority.Claims, days int, presentation time.Duration) er
 	case presentation < 0 || presentation > qrcode.MaxPresentation:
 		return fmt.Errorf("--presentation %v, want at most %v", presentation, qrcode.MaxPresentation)
 	case presentation > 0:
-		claims.Presentation, claims.Expires = true, claims.Issued.Add(max(presentation, time.Second))
+		claims.Presentation = true
+		claims.Expires = claims.Issued.Add(max(presentation, time.Second))
 	case days > 0:
 		claims.Expires = claims.Issued.Add(time.Duration(days) * 24 * time.Hour)
 	}

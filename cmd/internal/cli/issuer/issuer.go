@@ -52,7 +52,8 @@ In a directory that has the keys already, the command keeps them and only writes
 	c.Flags().StringVar(&r.Name, "name", "", "display name of the authority")
 	c.Flags().StringVar((*string)(&r.Province), "province", "", "code of its province, such as 310000")
 	c.Flags().StringVar(&r.ID, "id", "", "requested id in the province's trust list: a-z, 0-9, dot and hyphen (default: the code in lower case)")
-	address, tokenFile := cli.OptionalNodeFlag(c), cli.TokenFlag(c, authorityToken)
+	address := cli.OptionalNodeFlag(c)
+	tokenFile := cli.TokenFlag(c, authorityToken)
 	return cli.Does(c, func([]string) (err error) {
 		var a *authority.Authority
 		cli.SayDir(c, *dir)
@@ -97,7 +98,9 @@ func complete(ctx context.Context, r *authority.Request, addresses, tokenFile st
 	case r.Name == "" && listed.Name == "":
 		return errors.New("the trust list does not have the authority's name yet; give it with --name")
 	}
-	r.Authority, r.Province, r.Name = listed.Authority, listed.Province, cmp.Or(r.Name, listed.Name)
+	r.Authority = listed.Authority
+	r.Province = listed.Province
+	r.Name = cmp.Or(r.Name, listed.Name)
 	return nil
 }
 

@@ -147,7 +147,11 @@ func TestEachSourceHasItsState(t *testing.T) {
 	} {
 		d.write(name, text)
 	}
-	const first, again = "new state directory", "\nstate directory" // the node then rejects the connector's first request
+	// the node then rejects the connector's first request
+	const (
+		first = "new state directory"
+		again = "\nstate directory"
+	)
 	for _, args := range []string{"a.url a.sql", "b.url a.sql", "a.url b.sql", "a.url --query 1", "a.url --query 2", "a.csv", "a.csv --whole"} {
 		d.run("sync "+args, cli.ExitCouldNotRun, first)
 		d.run("sync "+args, cli.ExitCouldNotRun, again)

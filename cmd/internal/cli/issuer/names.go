@@ -94,13 +94,20 @@ func (n nodeStates) State(subject trust.Subject) (statuslog.State, error) {
 	}
 	entries := make([]statuslog.Entry, len(history.Events))
 	for i, logged := range history.Events {
-		e, to := &logged.Event, &entries[i]
+		e := &logged.Event
+		to := &entries[i]
 		if to.Status, err = statuslog.ParseStatus(e.Status); err != nil {
 			return statuslog.State{}, err
 		}
-		to.Ref, to.Recorded, to.Void, to.Kind = statuslog.EventRef(logged.Position), logged.Recorded, logged.Void, statuslog.KindCredential
-		to.Effective, to.Expires, to.SourceCode = *cmp.Or(e.Effective, &logged.Recorded), e.Expires, e.SourceCode
-		to.Corrects, to.Licence = (*statuslog.EventRef)(e.Corrects), e.Licence
+		to.Ref = statuslog.EventRef(logged.Position)
+		to.Recorded = logged.Recorded
+		to.Void = logged.Void
+		to.Kind = statuslog.KindCredential
+		to.Effective = *cmp.Or(e.Effective, &logged.Recorded)
+		to.Expires = e.Expires
+		to.SourceCode = e.SourceCode
+		to.Corrects = (*statuslog.EventRef)(e.Corrects)
+		to.Licence = e.Licence
 	}
 	return statuslog.Fold(entries, math.MaxInt64), nil
 }

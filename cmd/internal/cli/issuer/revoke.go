@@ -154,9 +154,12 @@ func (s *sender) pushSigned(ctx context.Context, events []statuslog.Event, waitR
 	if waitReplicated {
 		send = func(signed []byte) (err error) {
 			out.Receipt, err = s.node.PushPublished(ctx, s.token, signed)
-			out.Published, unreplicated = err == nil, nil
+			out.Published = err == nil
+			unreplicated = nil
 			if problem, ok := errors.AsType[*client.ProblemError](err); ok && problem.Receipt != nil {
-				out.Receipt, unreplicated, err = *problem.Receipt, err, nil
+				out.Receipt = *problem.Receipt
+				unreplicated = err
+				err = nil
 			}
 			if err == nil {
 				s.keep(ctx, &out.Receipt, signed)

@@ -89,7 +89,8 @@ func withCertificates(c *cobra.Command, loss statuslog.Event, signers [][]byte, 
 			continue // no verdict accepts it
 		}
 		e := loss
-		e.Kind, e.Subject = statuslog.KindCertificate, statuslog.CertificateSubject(signer.Issuer(), signer.SerialDER)
+		e.Kind = statuslog.KindCertificate
+		e.Subject = statuslog.CertificateSubject(signer.Issuer(), signer.SerialDER)
 		if !slices.Contains(events, e) {
 			events = append(events, e)
 			cli.Stderr(c).Printf("this certificate may use the seal: %q, digest %s\n", signer.SubjectText, signer.Digest().Short())

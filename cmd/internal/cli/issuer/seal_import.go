@@ -62,7 +62,8 @@ func (s *sender) newEndings(c *cobra.Command, rows []authority.EndedSeal, out *s
 		case r.Fault != nil:
 			reject(r.Row, r.Fault)
 		case !repeated:
-			seen[key], good = len(good), append(good, r)
+			seen[key] = len(good)
+			good = append(good, r)
 		case r.Event.Status == statuslog.StatusRevoked:
 			good[i] = r
 		}
@@ -83,7 +84,8 @@ func (s *sender) newEndings(c *cobra.Command, rows []authority.EndedSeal, out *s
 			case p.Logged:
 				out.Known++
 			default:
-				events, previews = append(events, asked[i]), append(previews, p)
+				events = append(events, asked[i])
+				previews = append(previews, p)
 				if chunk[i].Untyped() {
 					untyped++
 				}

@@ -136,7 +136,8 @@ func (s *sender) chooseSigner(c *cobra.Command) error {
 	}
 	a, err := loadKeys(c, s.dir)
 	if err == nil {
-		s.authority, s.opened = a, true
+		s.authority = a
+		s.opened = true
 	}
 	return err
 }

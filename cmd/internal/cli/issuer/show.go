@@ -42,11 +42,13 @@ func issuerShow() *cobra.Command {
 	c.Long = `A status is in doubt after a trust list or a new epoch took back an event against it. Each row repeats that event. Keep the
 genuine rows, change the others to valid, and send the file. After a new epoch, also ask the nodes of other provinces.`
 	dir := keyDirFlag(c)
-	address, tokenFile := cli.OptionalNodeFlag(c), cli.TokenFlag(c, "an access token for that node")
+	address := cli.OptionalNodeFlag(c)
+	tokenFile := cli.TokenFlag(c, "an access token for that node")
 	doubts := c.Flags().Bool("doubts", false, "print the statuses that are in doubt, as a CSV file for hutong issuer sync")
 	disown := c.Flags().Bool("disown", false, "like --doubts, with valid in every row, if a thief wrote all these events")
 	return cli.Does(c, func([]string) (err error) {
-		s, table := &sender{dir: dir(), notices: cli.Stderr(c)}, *doubts || *disown
+		s := &sender{dir: dir(), notices: cli.Stderr(c)}
+		table := *doubts || *disown
 		if s.dir != "" {
 			if s.authority, err = authority.Load(s.dir, keyfile.Protector{}); err != nil {
 				return err
@@ -138,18 +140,24 @@ func printDoubts(c *cobra.Command, n *client.Client, token string, a *authority.
 	for _, key := range slices.Sorted(maps.Keys(doubts)) {
 		d := doubts[key]
 		row := []string{d.Kind, d.Subject.String(), d.Event.String(), d.Effective.String(), ""}
-		valid, end := statuslog.StatusValid.String(), d.InDoubtAfter
+		valid := statuslog.StatusValid.String()
+		end := d.InDoubtAfter
 		switch {
 		case end.IsZero() && disown:
-			row[2], row[3] = valid, max(d.Effective, cli.Now()).String()
+			row[2] = valid
+			row[3] = max(d.Effective, cli.Now()).String()
 		case end.IsZero():
 		case disown: // the end that counts is stated again, unless it has passed
 			if end = cmp.Or(d.Expires, statuslog.NoEnd); end <= cli.Now() {
 				continue
 			}
-			row[2], row[3], row[4] = valid, cli.Now().String(), end.String()
+			row[2] = valid
+			row[3] = cli.Now().String()
+			row[4] = end.String()
 		default: // an event cannot end before it begins
-			row[2], row[3], row[4] = valid, min(cli.Now(), end-1).String(), end.String()
+			row[2] = valid
+			row[3] = min(cli.Now(), end-1).String()
+			row[4] = end.String()
 		}
 		rows = append(rows, row)
 	}

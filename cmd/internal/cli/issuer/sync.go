@@ -53,7 +53,9 @@ With a query, the command runs until it is stopped, and the trust list must have
 		if s.unanswered != nil { // the connector reads the log of the token's authority
 			return s.unanswered
 		}
-		f.Node, f.Token, f.Log = s.node, s.token, cli.CommandLog(c, slog.LevelInfo)
+		f.Node = s.node
+		f.Token = s.token
+		f.Log = cli.CommandLog(c, slog.LevelInfo)
 		if !s.operator {
 			f.Signer = signer{s}
 		}

@@ -38,7 +38,8 @@ func (f *syncFlags) nameSource(args []string) error {
 	case inline && len(args) <= 1:
 		f.addressFile = strings.Join(args, "")
 	case !inline && len(args) == 2:
-		f.addressFile, f.queryFile = args[0], args[1]
+		f.addressFile = args[0]
+		f.queryFile = args[1]
 	case !inline && len(args) == 1 && strings.EqualFold(filepath.Ext(args[0]), ".sql"):
 		f.queryFile = args[0]
 	case !inline && len(args) == 1 && args[0] != "":
@@ -56,7 +57,8 @@ func (f *syncFlags) openSource(c *cobra.Command, a *authority.Authority) (closeS
 	if f.in != "" {
 		return f.openFile(c, a)
 	}
-	f.database.Address, f.database.Zone = os.Getenv(databaseVariable), f.Zone
+	f.database.Address = os.Getenv(databaseVariable)
+	f.database.Zone = f.Zone
 	inline := f.database.Query
 	for text, file := range map[*string]string{&f.database.Address: f.addressFile, &f.database.Query: f.queryFile} {
 		if file != "" {
@@ -101,7 +103,9 @@ var likeAddress = regexp.MustCompile(`^\W*\w+://`)
 
 // openFile opens the file. It copies a pipe, because the rows are read more than once.
 func (f *syncFlags) openFile(c *cobra.Command, a *authority.Authority) (closeSource func(), err error) {
-	in, started, detail := c.InOrStdin(), time.Now(), fmt.Sprint("whole ", f.whole)
+	in := c.InOrStdin()
+	started := time.Now()
+	detail := fmt.Sprint("whole ", f.whole)
 	if f.in != "-" {
 		file, err := os.Open(f.in)
 		if err != nil {

@@ -29,7 +29,8 @@ func issuerUses() *cobra.Command {
 		if q.Province, err = which.resolve(nil); err != nil {
 			return err
 		}
-		q.Handle, q.Identifier = which.handle, which.identifier
+		q.Handle = which.handle
+		q.Identifier = which.identifier
 		uses, err := n.Uses(c.Context(), token, q)
 		if err != nil {
 			return err

@@ -152,7 +152,8 @@ func showHistory(c *cobra.Command, types national.Catalogue, node string, heads 
 			if err != nil {
 				return err
 			}
-			row.Changes, previous = review.NameTypes(types, review.Compare(&previous.List, &d.List).Lines()), d
+			row.Changes = review.NameTypes(types, review.Compare(&previous.List, &d.List).Lines())
+			previous = d
 		}
 		history = append(history, row)
 	}

@@ -31,14 +31,18 @@ func withAddresses(members, draft []national.Province) []national.Province {
 // catchUp chooses the node and follows it. A newer list may suspend that node's province, so it then chooses again.
 func (w *workspace) catchUp() error {
 	for {
-		last, asked, members := w.f.Last(), w.node, w.f.Draft.Provinces
+		last := w.f.Last()
+		asked := w.node
+		members := w.f.Draft.Provinces
 		if last != nil {
 			members = withAddresses(last.Provinces, members)
 		}
 		if err := w.chooseNode(members); err != nil || (w.probed && w.node == asked) {
 			return err
 		}
-		w.probed, w.inForce, w.failure = false, nil, nil
+		w.probed = false
+		w.inForce = nil
+		w.failure = nil
 		w.follow()
 		if w.f.Last() == last {
 			return nil
@@ -136,7 +140,8 @@ func (s source) Drafts() ([][]byte, error) {
 
 // upTo returns the chain that ends with newest. Each list is verified by the digest in its successor.
 func (s source) upTo(newest *national.Document) coordinator.Lists {
-	chain, failure := []*national.Document{newest}, error(nil)
+	chain := []*national.Document{newest}
+	failure := error(nil)
 	return func(number uint64) (*national.Document, error) {
 		for oldest := chain[len(chain)-1]; oldest.Sequence > max(number, 1); oldest = chain[len(chain)-1] {
 			if failure != nil {

@@ -137,7 +137,9 @@ func found(t *testing.T) *country {
 func newKey() *sm2sig.PrivateKey { return trusttest.Must(sm2sig.Generate(rand.Reader)) }
 
 func (c *country) request(code trust.Province, at *national.API) {
-	list, head, ca := newKey(), newKey(), newKey()
+	list := newKey()
+	head := newKey()
+	ca := newKey()
 	r := province.Request{
 		Version:       1,
 		Code:          code,
@@ -200,7 +202,10 @@ func (c *country) wantInForce(number uint64, members int) {
 func TestCoordinatorsJourney(t *testing.T) {
 	c := found(t)
 	c.signAsFile()
-	c.node.with(func() { c.node.down, c.node.lists = false, []*national.Document{c.list("li/national.json")} })
+	c.node.with(func() {
+		c.node.down = false
+		c.node.lists = []*national.Document{c.list("li/national.json")}
+	})
 	c.run(0, "centre", "admit 330000.json")
 	c.carry("centre/national.json", "wang/national.json")
 	c.run(0, "wang", "sign national.json")

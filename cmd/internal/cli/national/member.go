@@ -60,7 +60,8 @@ must belong to another province, and all must report the same last head.`
 		}
 		suspend := action{word: "suspend", flags: "reason", run: inDraft(national.Suspended)}
 		if r.signsAtOnce() {
-			suspend.flags, suspend.run = "reason,key,yes,days,discarded,rival,after", r.asking(func([]string) error {
+			suspend.flags = "reason,key,yes,days,discarded,rival,after"
+			suspend.run = r.asking(func([]string) error {
 				return r.run(func(s *signer.Session) error {
 					return r.emergency(s, coordinator.Emergency{Province: code, Reason: *reason})
 				})

@@ -37,7 +37,8 @@ func TestLastHeadIsAgreed(t *testing.T) {
 		t.Cleanup(s.Close)
 		return s.URL
 	}
-	earlier, last := p.NextHead(consensustest.Start, nil), p.NextHead(consensustest.Start+1, nil)
+	earlier := p.NextHead(consensustest.Start, nil)
+	last := p.NextHead(consensustest.Start+1, nil)
 	f := &coordinator.Coordinator{Draft: coordinator.Draft{Provinces: w.National().Provinces}}
 	got, err := lastHead(t.Context(), f, []string{at(last), at(last)}, p.Code)
 	if want := (national.HeadRef{Epoch: 1, Sequence: 2, Digest: last.Digest}); err != nil || *got != want {

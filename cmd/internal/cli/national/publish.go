@@ -43,7 +43,8 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 			before, err := w.send(address, d)
 			result := publishedNode{Node: address, Taken: err == nil, Before: before}
 			if err != nil {
-				result.Error, failed = cli.Message(err), cmp.Or(failed, err)
+				result.Error = cli.Message(err)
+				failed = cmp.Or(failed, err)
 			}
 			out.Nodes = append(out.Nodes, result)
 		}

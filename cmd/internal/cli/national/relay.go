@@ -73,7 +73,8 @@ func (r *relay) run(action func(*signer.Session) error) error {
 	}
 	defer s.Close()
 	s.ForgetFiles(r.isDiscarded)
-	s.Abandon, s.Lost = r.abandon, r.lost
+	s.Abandon = r.abandon
+	s.Lost = r.lost
 	for _, d := range s.Voided {
 		cli.Hanging(cli.PreviewWriter(r.c), 0, "! National list %d with digest %s, which you signed, did not take effect. Check whether its changes are still needed.", d.Sequence, d.Digest.Short())
 	}
@@ -112,7 +113,8 @@ func (r *relay) start(s *signer.Session, d *national.Document, own *ownDraft) er
 
 // emergency signs a list with the change m. It signs or voids the list of another signer only if told to.
 func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) (err error) {
-	base, now := s.Base(), cli.Now()
+	base := s.Base()
+	now := cli.Now()
 	if r.after != "" {
 		if base, err = s.Choose(r.after); err != nil {
 			return err

@@ -48,7 +48,8 @@ func describeRoots(roots []*certs.Certificate, d *coordinator.Draft) []rootOutpu
 		out[i] = rootOutput{Subject: c.SubjectText, Fingerprint: c.Digest(), NotBefore: c.NotBefore, NotAfter: c.NotAfter, Single: !c.CA}
 		for _, crl := range d.RevokedCertificates {
 			if certs.NameOf(crl.Issuer) == c.Subject() {
-				out[i].CRL, out[i].Revoked = max(out[i].CRL, crl.ThisUpdate), out[i].Revoked+len(crl.Entries)
+				out[i].CRL = max(out[i].CRL, crl.ThisUpdate)
+				out[i].Revoked = out[i].Revoked + len(crl.Entries)
 			}
 		}
 	}

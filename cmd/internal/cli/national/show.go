@@ -61,7 +61,8 @@ changes [CODE]: shows what looks wrong in the members' trust lists, and the hist
 			err = ws.open(func() error { return out.from(ws, *number) })
 		}
 		if d := out.document; err == nil && d != nil {
-			out.List, out.Digest = &d.List, d.Digest
+			out.List = &d.List
+			out.Digest = d.Digest
 			out.Signers, err = d.Signers()
 		}
 		if err != nil {
@@ -101,7 +102,8 @@ func (o *showOutput) fromDir(f *coordinator.Coordinator, number uint64) (err err
 	d := shownDraft{Number: next.Sequence, Missing: next.Threshold, Changes: preview.Changes, preview: preview}
 	switch p, err := f.Pending(); {
 	case err == nil:
-		d.Digest, d.Missing = p.Digest, max(p.Threshold-p.Signatures, p.BeforeThreshold-p.Before, 0)
+		d.Digest = p.Digest
+		d.Missing = max(p.Threshold-p.Signatures, p.BeforeThreshold-p.Before, 0)
 	case !errors.Is(err, signing.ErrNothingPending):
 		return err
 	case !f.Changed() && f.Expected() == nil:

@@ -143,7 +143,8 @@ func (r *relay) approve(preview *signing.Preview) (keyfile.Protector, error) {
 // signInDirectory takes the next step with the coordinator's list. file is empty, or has a copy to take back and to keep up to date.
 func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 	cli.SayDir(r.c, *r.dir)
-	now, days := cli.Now(), r.flags.Days
+	now := cli.Now()
+	days := r.flags.Days
 	if d := r.given; d != nil {
 		dropped, err := f.Take(d)
 		r.warn(dropped)
@@ -156,7 +157,8 @@ func (r *relay) signInDirectory(f *coordinator.Coordinator, file string) error {
 			}
 			return r.concludeAt(d, file)
 		}
-		now, days = d.Issued, coordinator.Days(d)
+		now = d.Issued
+		days = coordinator.Days(d)
 	}
 	if p, err := f.Pending(); err == nil && p.Complete {
 		d, err := f.ToPublish()

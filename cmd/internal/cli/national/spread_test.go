@@ -14,9 +14,13 @@ import (
 func TestAwaitSpread(t *testing.T) {
 	own := api.Member{Province: "310000", Local: true, Issued: 1, NationalList: 2}
 	behind := api.Member{Province: "330000", Issued: 1, NationalList: 1}
-	has, rival, suspended := behind, behind, behind
-	has.NationalList, suspended.Standing = 2, registry.StandingSuspended
-	rival.NationalList, rival.Holds = 2, registry.ListRival
+	has := behind
+	rival := behind
+	suspended := behind
+	has.NationalList = 2
+	suspended.Standing = registry.StandingSuspended
+	rival.NationalList = 2
+	rival.Holds = registry.ListRival
 	for name, test := range map[string]struct {
 		later api.Member // replaces behind after a second
 		err   error

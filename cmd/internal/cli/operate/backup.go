@@ -140,7 +140,8 @@ func inspected(v *registry.View) []inspectedProvince {
 		p := v.Provinces[code]
 		line := inspectedProvince{Province: code, Local: p.Local, Log: p.Log.Size}
 		if p.Head != nil {
-			line.Epoch, line.Sequence = p.Head.Epoch, p.Head.Sequence
+			line.Epoch = p.Head.Epoch
+			line.Sequence = p.Head.Sequence
 		}
 		if p.List != nil {
 			line.List = p.List.Number

@@ -46,7 +46,8 @@ func clusterRole() *cobra.Command {
 	c := cli.Command("role ID voter|non-voter", cobra.ExactArgs(2), "Give a node a vote, or remove it; a non-voter continues to replicate and verify")
 	force := c.Flags().Bool("force", false, "even if the node is unreachable or behind, or if no majority is reachable afterwards")
 	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
-		id, change := args[0], roleChanges[args[1]]
+		id := args[0]
+		change := roleChanges[args[1]]
 		if change == "" {
 			return fmt.Errorf("the role is %.20q, want voter or non-voter", args[1])
 		}

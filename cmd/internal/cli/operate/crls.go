@@ -88,7 +88,8 @@ func printCRLs(w i18n.Printer, state api.CRLs) {
 	t.Header("health", "last success", "next update", "address")
 	for _, p := range state.Partitions {
 		for _, a := range p.Addresses {
-			health, next := p.Health, p.NextUpdate
+			health := p.Health
+			next := p.NextUpdate
 			if health == api.CRLFresh && a.Error != "" { // the CRL is fresh through another address
 				health = api.CRLFailing
 			} else if a.Delta && !a.Complete {

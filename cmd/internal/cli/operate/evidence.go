@@ -98,12 +98,15 @@ func EvidenceCommand() *cobra.Command {
 			v := verifiedProof{Kind: p.Kind, Province: p.Province}
 			why, err := p.Check(n)
 			if r, refused := trust.AsRefusal(err); refused {
-				v.Code, v.Detail = r.Code, r.Detail
+				v.Code = r.Code
+				v.Detail = r.Detail
 				failed = cli.ResultError(cli.ExitRefused)
 			} else if err != nil {
 				return err
 			} else {
-				v.Proved, v.Why, v.Others = true, why, otherLists(p, n)
+				v.Proved = true
+				v.Why = why
+				v.Others = otherLists(p, n)
 			}
 			out.Proofs = append(out.Proofs, v)
 		}

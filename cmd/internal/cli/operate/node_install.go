@@ -105,7 +105,8 @@ func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update 
 		has[keyfile.ProtectionOf(content)] = true
 	}
 	k := &cfg.Keys
-	k.PassphraseFile, k.Server = "", cmp.Or(os.Getenv(keyfile.KeyServerVariable), server.KeyServerSocket(cfg), config.KeyServerSocket)
+	k.PassphraseFile = ""
+	k.Server = cmp.Or(os.Getenv(keyfile.KeyServerVariable), server.KeyServerSocket(cfg), config.KeyServerSocket)
 	if !has[keyfile.ByKeyServer] {
 		k.Server = ""
 	}

@@ -61,9 +61,11 @@ and encryption need a configuration, which replaces the other flags.`
 			return err
 		}
 		cfg.Keys.PassphraseFile = cmp.Or(cli.PassphraseFile(c), cfg.Keys.PassphraseFile)
-		m, client := cfg.Mirror, nodeclient.Config()
+		m := cfg.Mirror
+		client := nodeclient.Config()
 		if m != nil {
-			m.CA, m.TLCPCertificate = cmp.Or(m.CA, client.CAFile), cmp.Or(m.TLCPCertificate, client.Certificate)
+			m.CA = cmp.Or(m.CA, client.CAFile)
+			m.TLCPCertificate = cmp.Or(m.TLCPCertificate, client.Certificate)
 		} else if once {
 			return errors.New("--once is for a mirror; run a node without it")
 		}

@@ -15,8 +15,13 @@ import (
 )
 
 func TestServiceSetUp(t *testing.T) {
-	const encrypt, open, reload = passphraseTool + " encrypt node <secret", passphraseTool + " open node <", "systemctl daemon-reload <"
-	usual, secret := bundle.Installed{DataDir: config.InstallDataDir}, config.Keys{Passphrase: []byte("secret")}
+	const (
+		encrypt = passphraseTool + " encrypt node <secret"
+		open    = passphraseTool + " open node <"
+		reload  = "systemctl daemon-reload <"
+	)
+	usual := bundle.Installed{DataDir: config.InstallDataDir}
+	secret := config.Keys{Passphrase: []byte("secret")}
 	for name, c := range map[string]struct {
 		out            installOutput
 		keys           config.Keys

@@ -23,7 +23,8 @@ import (
 
 func TestRestoreWarnsOfOldAccess(t *testing.T) {
 	t.Setenv(keyfile.PassphraseVariable, nodetest.Passphrase)
-	dir, configFile := t.TempDir(), ""
+	dir := t.TempDir()
+	configFile := ""
 	file := filepath.Join(dir, "first.backup")
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Dir: dir, Clusters: []nodetest.ClusterPlan{{Province: "310000"}}})

@@ -173,7 +173,8 @@ func pollNodes[T any](ctx context.Context, nodes []string, wait time.Duration, a
 			_ = delay.Sleep(ctx, 100*time.Millisecond) // the loop checks ctx
 			result, done, err = ask(ctx, address)
 		}
-		all, failed = append(all, result), cmp.Or(failed, err)
+		all = append(all, result)
+		failed = cmp.Or(failed, err)
 	}
 	return all, failed
 }
@@ -220,7 +221,8 @@ func askReady(ctx context.Context, address string) (nodeReady, bool, error) {
 		out.Checks = strings.Split(text, "\n")
 	}
 	if err != nil {
-		out.Ready, out.Error = false, err.Error()
+		out.Ready = false
+		out.Error = err.Error()
 	} else if !out.Ready {
 		err = fmt.Errorf("a node is not ready: %s", address)
 	}

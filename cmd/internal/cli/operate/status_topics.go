@@ -62,7 +62,8 @@ evidence: the proofs that a province, or the coordinator, contradicted itself.`
 	for _, t := range topics {
 		c.ValidArgs = append(c.ValidArgs, t.name)
 	}
-	q, f := &statusQuery{c: c}, c.Flags()
+	q := &statusQuery{c: c}
+	f := c.Flags()
 	nodes := cli.NodeFlag(c)
 	q.tokenFile = cli.TokenFlag(c, cli.OperatorToken)
 	f.DurationVar(&q.wait, "wait", 0, "maximum time to wait until each node knows its leader or, with --ready, is ready; for records, until PostgreSQL has them")

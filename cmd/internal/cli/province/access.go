@@ -43,7 +43,9 @@ func principalFlags(c *cobra.Command) func() (access.Principal, error) {
 		case err != nil:
 			return who, fmt.Errorf("--authority %.40q is not a 统一社会信用代码: %w", who.Authority, err)
 		case requester:
-			who.Role, who.Office, who.Authority = access.RoleRequester, who.Authority, ""
+			who.Role = access.RoleRequester
+			who.Office = who.Authority
+			who.Authority = ""
 		}
 		return who, nil
 	}
@@ -76,7 +78,8 @@ func provinceAccessAdd() *cobra.Command {
 		deliver := func(_ access.Principal, token string) error {
 			switch taken := *file == "" && p.ProfileInUse(out.Profile); {
 			case *file == "-" || (taken && token == ""): // a person's certificate needs no second profile
-				out.Profile, out.Token = "", token
+				out.Profile = ""
+				out.Token = token
 				return nil
 			case taken:
 				return fmt.Errorf("%s exists; name another file with --out", out.Profile)
@@ -122,7 +125,8 @@ func enrolFile(p *province.Province, who access.Principal, file string) (string,
 // withDirOrProfile adds --dir and the flags for nodes. It runs action with the key directory, or with a nil p if there is none. It does
 // not lock the directory, which an officer at a prompt may hold.
 func withDirOrProfile(c *cobra.Command, action func(p *province.Province, flags *nodeFlags, args []string) error) *nodeFlags {
-	dir, flags := cli.DirFlag(c, cli.ProvinceDir.Usage), addNodeFlags(c)
+	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
+	flags := addNodeFlags(c)
 	cli.Does(c, func(args []string) error {
 		if !c.Flags().Changed("dir") && !province.IsDir(*dir) {
 			return action(nil, flags, args)
@@ -179,7 +183,8 @@ func accessEntryOf(who access.Principal, state string) accessEntry {
 		SubjectKeys: who.SubjectKeys,
 	}
 	if certificate := who.Enrolled(); certificate != nil {
-		e.Kind, e.Expires = "certificate", certificate.NotAfter
+		e.Kind = "certificate"
+		e.Expires = certificate.NotAfter
 	}
 	if who.Machine {
 		e.Kind = "machine-" + e.Kind
@@ -227,7 +232,8 @@ func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (en
 	if err != nil && p == nil {
 		return nil, err
 	} else if err != nil {
-		listed, there = stateSigned, last
+		listed = stateSigned
+		there = last
 	}
 	inForce := settings.Remaining(cmp.Or(there, new(settings.Signed)).Access, removals)
 	if p == nil {

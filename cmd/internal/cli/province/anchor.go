@@ -159,7 +159,10 @@ func roleFlag(c *cobra.Command, roles *[]list.Role) {
 // intervalFlag adds --interval, an authority's heartbeat interval. Without the flag, *seconds stays nil.
 func intervalFlag(c *cobra.Command, seconds **uint32) {
 	cli.ParsedFlag(c, seconds, func(text string) (*uint32, error) {
-		const shortest, longest = list.MinInterval * time.Second, list.MaxInterval * time.Second
+		const (
+			shortest = list.MinInterval * time.Second
+			longest  = list.MaxInterval * time.Second
+		)
 		d, err := time.ParseDuration(text)
 		if err != nil || d%time.Second != 0 || (d != 0 && (d < shortest || d > longest)) {
 			return nil, fmt.Errorf("want 0, or whole seconds from %s to %s, such as 15m", shortest, longest)

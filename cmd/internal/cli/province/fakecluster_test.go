@@ -207,7 +207,8 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 		if s.Number <= f.signed(i).Number {
 			return http.StatusConflict, "rollback"
 		}
-		f.nodes[i].settings, f.restored = s, 0
+		f.nodes[i].settings = s
+		f.restored = 0
 		return http.StatusOK, f.state(i)
 	case !operator:
 		return http.StatusUnauthorized, "unauthorized"

@@ -61,7 +61,8 @@ func provinceAnchorImport() *cobra.Command {
 		if err := cmp.Or(err, resolveTypes(p, i.Types)); err != nil {
 			return err
 		}
-		given, extension := firstGiven(c, ofOne), strings.ToLower(filepath.Ext(args[0]))
+		given := firstGiven(c, ofOne)
+		extension := strings.ToLower(filepath.Ext(args[0]))
 		switch isSheet := slices.Contains(spreadsheetExtensions, extension); {
 		case isSheet && given == "":
 			return importSheet(c, p, file, i.profiles, i.yes)

@@ -29,7 +29,8 @@ func provinceInit() *cobra.Command {
 	c.Long = `Creates all keys, the nodes' certificates, settings.yaml, the operator's profile and the request to the coordinator.
 CODE is the province's GB/T 2260 code, such as 310000. The nodes serve HTTPS, encrypt their data and keep an audit log.
 Without --host, three nodes run on this machine.`
-	dir, f := cli.DirFlag(c, cli.ProvinceDir.Usage), c.Flags()
+	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
+	f := c.Flags()
 	f.StringSliceVar(&hosts, "host", nil, "advertised IP address or name of each node: 3 or 5 survive a failure")
 	f.StringSliceVar(&o.Allow, "allow", nil, "address ranges of the clients, such as 10.31.0.0/16")
 	f.IntVar(&n, "nodes", 0, "number of nodes, if all run on one machine")

@@ -49,7 +49,8 @@ func (b *publication) checkInstalled(d *list.Document) error {
 
 // installWarnings tells the signer of d which bundles the nodes need.
 func (b *publication) installWarnings(last, d *list.Document) (all []phrase.Text) {
-	keys, unknown := newKeys(last, d), b.nodes == nil || len(b.nodes.reached()) < len(b.nodes.all)
+	keys := newKeys(last, d)
+	unknown := b.nodes == nil || len(b.nodes.reached()) < len(b.nodes.all)
 	if len(keys) > 0 && ((unknown && last != nil) || b.nodes.lacking(keys...) != "") {
 		all = append(all, phrase.New("the subject or encryption key is new; a node without its bundle cannot judge by identifier, or answer other provinces"))
 	}

@@ -33,7 +33,8 @@ missing or out of date. With both FILE and --node, it also sends the list to tha
 		if err != nil {
 			return err
 		}
-		pin, take := p.Pin, p.ImportNational
+		pin := p.Pin
+		take := p.ImportNational
 		if *repin {
 			take = p.Repin
 		}

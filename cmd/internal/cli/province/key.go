@@ -84,7 +84,8 @@ func keyRotate() *cobra.Command {
 	cli.ParsedFlag(c, &r.readers, auditlog.ReadKeys, "readers", "", "PEM file with the auditors' SM2 public keys, for audit (default: unchanged)")
 	c.Flags().StringSliceVar(&r.hosts, "host", nil, "further name or IP address of the HTTP interface, such as a load balancer's")
 	return cli.ProvinceDir.WithKeys(cli.Changes(c), func(p *province.Province, protector keyfile.Protector, args []string) error {
-		r.kind, r.owner = province.Kind(args[0]), strings.Join(args[1:], "")
+		r.kind = province.Kind(args[0])
+		r.owner = strings.Join(args[1:], "")
 		if err := r.check(); err != nil {
 			return err
 		}
@@ -157,7 +158,8 @@ func (r *rotation) check() error {
 func (r *rotation) run(p *province.Province, protector keyfile.Protector) (keyOutput, error) {
 	switch r.kind {
 	case certificateKind:
-		out, err := keyOutput{Kind: r.kind}, p.Renew(protector, time.Now(), r.hosts...)
+		out := keyOutput{Kind: r.kind}
+		err := p.Renew(protector, time.Now(), r.hosts...)
 		if err == nil {
 			out.Request, r.newCA, err = p.RefreshRequest(protector)
 		}

@@ -48,7 +48,8 @@ peer key. --name and --pair revoke the TLCP keys of a stolen client or server, o
 		if kind == province.StatusKind {
 			return closeStatusKey(c, p, args[0], *until, *node)
 		}
-		change.Role, change.Drop = national.Role(kind), args[0]
+		change.Role = national.Role(kind)
+		change.Drop = args[0]
 		return dropFromRequest(c, p, change)
 	})
 }

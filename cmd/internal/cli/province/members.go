@@ -33,7 +33,8 @@ type clusterCall func(own trust.Province, change func(*members) error) error
 
 // clusterFlags adds --node and --token-file.
 func clusterFlags(c *cobra.Command) clusterCall {
-	addresses, tokenFile := cli.OptionalNodeFlag(c), cli.TokenFlag(c, cli.OperatorToken)
+	addresses := cli.OptionalNodeFlag(c)
+	tokenFile := cli.TokenFlag(c, cli.OperatorToken)
 	return func(own trust.Province, change func(*members) error) error {
 		if *addresses == "" && own == "" {
 			return cli.ErrNoNode

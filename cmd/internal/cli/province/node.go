@@ -82,7 +82,8 @@ promotes it once it has caught up. Away from the key directory, hutong province 
 
 Every node holds the key that signs for the province. To verify in a city without it, add a mirror. URL is the address at which
 clients reach the mirror; without one it serves only its own machine. Repeat the command to change a mirror.`
-	base, mirror := addressFlags(c, &wish), mirrorFlags(c)
+	base := addressFlags(c, &wish)
+	mirror := mirrorFlags(c)
 	readOnly := c.Flags().Bool("read-only", false, "never promote the node automatically; it only replicates and verifies")
 	for _, name := range []string{"read-only", "listen", "cluster-host", "base-port"} {
 		c.MarkFlagsMutuallyExclusive("mirror", name)
@@ -138,7 +139,8 @@ func addNode(c *cobra.Command, p *province.Province, protector keyfile.Protector
 	if err != nil {
 		return n, err
 	}
-	a.Listen, a.ClusterHost = wish.Listen, wish.ClusterHost
+	a.Listen = wish.Listen
+	a.ClusterHost = wish.ClusterHost
 	return p.AddNode(a, protector)
 }
 
@@ -148,7 +150,8 @@ func nodeMove() *cobra.Command {
 	c.Long = `Stop the node, run this command, and install the node's bundle at the new address. If so many nodes have moved that there is
 no leader, run it for each and install all bundles; the cluster then records the addresses automatically.
 Away from the key directory it does the cluster's part, and HOST may have a port.`
-	base, inCluster := addressFlags(c, &to), clusterFlags(c)
+	base := addressFlags(c, &to)
+	inCluster := clusterFlags(c)
 	return withOrWithoutKeys(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
 		n, err := p.Node(args[0])
 		if err != nil {
@@ -162,7 +165,8 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 		} else {
 			out.Request = p.Digest
 		}
-		out.Node, out.Address = n.ID, n.Member()
+		out.Node = n.ID
+		out.Address = n.Member()
 		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 			return err
 		}
@@ -204,7 +208,9 @@ func moveNode(c *cobra.Command, p *province.Province, protector keyfile.Protecto
 		if err != nil {
 			return n, trust.Digest{}, err
 		}
-		to.Raft, to.P2P, to.API = at[0].Raft, at[0].P2P, at[0].API
+		to.Raft = at[0].Raft
+		to.P2P = at[0].P2P
+		to.API = at[0].API
 	}
 	return p.MoveNode(n.ID, to, protector)
 }

@@ -105,7 +105,9 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 	f.String("node-passphrase-file", "", "where a node reads its passphrase")
 	f.String("node-key-server", "", "where a node finds its key server, with --key-server")
 	f.String("node-data-dir", "", "where a node stores its data")
-	c.Flag("node-passphrase-file").DefValue, c.Flag("node-key-server").DefValue = config.PassphraseFile, config.KeyServerSocket // for the help
+	// for the help
+	c.Flag("node-passphrase-file").DefValue = config.PassphraseFile
+	c.Flag("node-key-server").DefValue = config.KeyServerSocket
 	c.MarkFlagsMutuallyExclusive("kubernetes", "cluster-host")
 	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, protector keyfile.Protector, args []string) (err error) {
 		var name string
@@ -140,7 +142,8 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 
 // place adds the flags that the user gave to the remembered placement.
 func place(c *cobra.Command, p *province.Province) (err error) {
-	f, where := c.Flags(), p.Placement
+	f := c.Flags()
+	where := p.Placement
 	for name, field := range map[string]*string{
 		"kubernetes":           &where.Kubernetes,
 		"node-passphrase-file": &where.PassphraseFile,
@@ -154,7 +157,8 @@ func place(c *cobra.Command, p *province.Province) (err error) {
 	var hosts []string
 	if f.Changed("cluster-host") || (where.Kubernetes == "" && p.Placement.Kubernetes != "") {
 		given, _ := f.GetStringSlice("cluster-host")
-		hosts, where.Kubernetes = append([]string{}, given...), ""
+		hosts = append([]string{}, given...)
+		where.Kubernetes = ""
 	}
 	if f.Changed("container") {
 		where.Container, _ = f.GetBool("container")

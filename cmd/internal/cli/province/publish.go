@@ -48,7 +48,8 @@ func provincePublish() *cobra.Command {
 	c.Flags().BoolVar(&b.settingsOnly, "settings-only", false, "sign access and settings, even if they are unchanged, and no trust list")
 	c.Flags().BoolVar(&b.overwrite, "overwrite-settings", false, "replace the nodes' access and settings even if another copy of the key directory has published newer ones")
 	c.Flags().BoolVar(&b.beforeInstall, "before-install", false, "publish a new subject or encryption key although a node lacks its bundle")
-	dir, flags := cli.DirFlag(c, cli.ProvinceDir.Usage), addNodeFlags(c)
+	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
+	flags := addNodeFlags(c)
 	flags.addWait(c)
 	return cli.Does(c, func(args []string) error {
 		if len(args) == 1 {
@@ -171,7 +172,8 @@ func (b *publication) publishSettings() error {
 	if err != nil {
 		return err
 	}
-	changes, w := province.SettingsChanges(last, draft), cli.PreviewWriter(b.c)
+	changes := province.SettingsChanges(last, draft)
+	w := cli.PreviewWriter(b.c)
 	if len(changes) > 0 || b.settingsOnly || inForce > 0 || !restored.IsZero() || !b.p.SignedByCurrentKey(last) {
 		b.busy = true
 		cli.PrintChanges(w, phrase.New("province settings of %s:", b.p.Code), changes)

@@ -62,7 +62,10 @@ func TestPublishFailsWhileANodeDiffers(t *testing.T) {
 	f.change(func() { f.nodes[1].down = true })
 	f.run(3, publish, f.urls[1]+" did not confirm")
 	f.inForce(1, list.Granted)
-	f.change(func() { f.nodes[1].down, f.nodes[0].restart = false, []string{"records"} })
+	f.change(func() {
+		f.nodes[1].down = false
+		f.nodes[0].restart = []string{"records"}
+	})
 	f.run(2, publish, "needs a restart to apply records")
 	if !f.admits(1, "li") {
 		t.Error("the node that came back lacks the settings")
@@ -156,7 +159,10 @@ func TestPublishAfterARestore(t *testing.T) {
 	f.run(0, publish)
 	f.run(0, withdraw)
 	f.run(0, publish)
-	f.change(func() { f.lists, f.restored = f.lists[:1], cli.Now() })
+	f.change(func() {
+		f.lists = f.lists[:1]
+		f.restored = cli.Now()
+	})
 	f.run(0, publish, "The cluster was restored", `"li" (operator`, "province settings 2")
 	f.inForce(2, list.Withdrawn)
 }

@@ -104,7 +104,8 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 	own := sm3.Sum([]byte(token)).String()
 	for _, a := range answers {
 		if len(a.Removals) > 0 {
-			r.Removed, r.stamps = max(r.Removed, len(a.Removals)), append(r.stamps, a.State.InForce)
+			r.Removed = max(r.Removed, len(a.Removals))
+			r.stamps = append(r.stamps, a.State.InForce)
 			r.lockout = r.lockout || slices.ContainsFunc(a.Removals, func(x api.Removal) bool { return x.Entry == own })
 		}
 	}
@@ -132,11 +133,13 @@ func (r *removal) compare(nodes *targets, inDir bool) {
 	if inDir {
 		again = phrase.New("repeat this command, or run `hutong province publish`, which needs no token")
 	}
-	refuses, unconfirmed := phrase.New("refuses %q", r.what), phrase.New("did not confirm")
+	refuses := phrase.New("refuses %q", r.what)
+	unconfirmed := phrase.New("did not confirm")
 	for _, t := range nodes.all {
 		n := nodeReport{Node: t.address, Taken: r.confirmedBy(t), text: refuses}
 		if err := cmp.Or(t.err, t.refusal); !n.Taken {
-			n.Error, n.text = err.Error(), unconfirmed
+			n.Error = err.Error()
+			n.text = unconfirmed
 			r.report.lacks(cli.ExitCode(err), "%s: %s; %s", t.address, explain(err), again)
 		}
 		r.report.Nodes = append(r.report.Nodes, n)

@@ -115,7 +115,8 @@ func (r *report) compare(s *targets, d documents) {
 		switch {
 		case t.err != nil || (t.refusal != nil && !d.hasSettings(has)):
 			err := cmp.Or(t.err, t.refusal)
-			n.Error, n.text = err.Error(), phrase.New("did not confirm")
+			n.Error = err.Error()
+			n.text = phrase.New("did not confirm")
 			r.lacks(cli.ExitCode(err), "%s: %s; then run `hutong province publish` again", t.address, explain(err))
 		case !n.Taken:
 			r.lacks(cli.ExitRefused, "%s lacks the newest documents; run `hutong province publish`, and `hutong doctor` if that does not help", t.address)
@@ -163,7 +164,9 @@ func (r *report) checkRemovals(s *targets, d documents) {
 
 func (r *report) describe(d documents) {
 	newest := cmp.Or(d.list, new(list.Document))
-	r.Number, r.Digest, r.Settings = newest.Number, newest.Digest, cmp.Or(d.settings, new(settings.Signed)).Number
+	r.Number = newest.Number
+	r.Digest = newest.Digest
+	r.Settings = cmp.Or(d.settings, new(settings.Signed)).Number
 	r.InForce = len(r.Problems) == 0
 }
 

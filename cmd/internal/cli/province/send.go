@@ -139,7 +139,8 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 	}
 	b.failed(b.sendNational(f.National))
 	if f.Signing != nil && b.nodes.newestList() == f.Signing.Digest { // another copy of the file got the signatures
-		f.List, f.Signing = f.Signing, nil
+		f.List = f.Signing
+		f.Signing = nil
 	}
 	if f.Signing != nil {
 		b.lacksSignatures(f, path)

@@ -96,7 +96,8 @@ plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.
 		if at < 0 {
 			return fmt.Errorf("there is no %.40q to set; there are %s", args[0], strings.Join(c.ValidArgs, ", "))
 		}
-		s.p, s.id = p, strings.Join(args[1:], "")
+		s.p = p
+		s.id = strings.Join(args[1:], "")
 		if err := cmp.Or(s.check(topics[at], names), resolveTypes(p, s.types)); err != nil {
 			return err
 		}
@@ -107,7 +108,8 @@ plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.
 // check refuses the arguments and flags that do not belong to t, and asks for those that it needs.
 func (s *setter) check(t topic, names []string) error {
 	for _, name := range names {
-		own, given := slices.Contains(t.flags, name), s.c.Flags().Changed(name)
+		own := slices.Contains(t.flags, name)
+		given := s.c.Flags().Changed(name)
 		switch {
 		case given && !own:
 			return fmt.Errorf("--%s does not belong to %s; --help lists what does", name, t.name)

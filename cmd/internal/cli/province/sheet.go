@@ -99,7 +99,9 @@ func reportBadRows(w i18n.Printer, rows []*enrol.Row) error {
 
 // printPlan summarizes an import in a few lines, and then prints what needs attention: wider grants and warnings.
 func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Import, out *sheetOutput) {
-	roles, types, hosts := anchorCounts{}, anchorCounts{}, anchorCounts{}
+	roles := anchorCounts{}
+	types := anchorCounts{}
+	hosts := anchorCounts{}
 	noInterval := 0
 	for _, r := range plan.Results {
 		if !r.New {

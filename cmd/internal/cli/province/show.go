@@ -81,7 +81,8 @@ func provinceShow() *cobra.Command {
 // compareDraft finds what the draft changes in the newest signed documents.
 func (o *showOutput) compareDraft(p *province.Province) {
 	var err error
-	o.National, o.docs.list = p.National.Sequence, p.List.Newest()
+	o.National = p.National.Sequence
+	o.docs.list = p.List.Newest()
 	if _, progress := p.List.BeingSigned(); progress != nil && !progress.Complete {
 		o.Signing = progress
 	}

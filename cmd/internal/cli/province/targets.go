@@ -78,12 +78,14 @@ func (f *nodeFlags) open(c *cobra.Command, p *province.Province) (*targets, erro
 	own := inEffect
 	if p != nil {
 		made, failure := p.Profile(string(p.Code), "")
-		own, s.province = made, p.Code
+		own = made
+		s.province = p.Code
 		if failure != nil {
 			return nil, failure
 		}
 		if f.addresses == "" && os.Getenv(cli.NodeVariable) == "" { // the profile may be another province's, or lack a new node
-			addresses, err = p.URLs(), nil
+			addresses = p.URLs()
+			err = nil
 		}
 	}
 	addresses = slices.DeleteFunc(slices.Clone(addresses), func(a string) bool { return strings.HasPrefix(a, client.MirrorPrefix) })
@@ -236,7 +238,8 @@ func (s *targets) importNational(p *province.Province) error {
 	if len(s.reached()) == 0 {
 		return nil
 	}
-	t, held := s.newest(), p.National
+	t := s.newest()
+	held := p.National
 	for t.state.National != nil && held.Sequence < t.state.National.Sequence {
 		raw, err := t.Raw(s.c.Context(), fmt.Sprintf("/v1/national-list?sequence=%d", held.Sequence+1))
 		var next *national.Document

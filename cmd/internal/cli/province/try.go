@@ -42,7 +42,8 @@ func provinceTry() *cobra.Command {
 			},
 		}
 		err := cli.ProvinceDir.Change(*dir, func(p *province.Province) (err error) { // the lock is not held while the samples are judged
-			cfg.National, cfg.InForce = p.National, p.List.Last()
+			cfg.National = p.National
+			cfg.InForce = p.List.Last()
 			cfg.Draft, err = p.List.Drafted(cfg.Now)
 			return err
 		})

@@ -88,7 +88,8 @@ func writeAssessment(dir string, r *assess.Report) error {
 }
 
 func printAssessment(w i18n.Printer, dir string, r *assess.Report) {
-	gaps, skipped := r.With(assess.Gap), r.With(assess.NotChecked)
+	gaps := r.With(assess.Gap)
+	skipped := r.With(assess.NotChecked)
 	for _, check := range gaps {
 		if check.HighRisk {
 			w.Printf("high-risk gap [%s]\n", check.ID)

@@ -208,7 +208,8 @@ func auditExport() *cobra.Command {
 }
 
 func exportAudit(c *cobra.Command, check auditlog.Check, readers []*sm2sig.PrivateKey, f *auditFilter) error {
-	out, summaries := bufio.NewWriter(c.OutOrStdout()), 0
+	out := bufio.NewWriter(c.OutOrStdout())
+	summaries := 0
 	r, unreadable, err := auditlog.Export(check, readers, func(record *auditlog.Record) error {
 		if record.Entry.Action == auditlog.Omitted {
 			summaries++

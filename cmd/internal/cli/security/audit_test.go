@@ -15,7 +15,9 @@ import (
 )
 
 func TestAuditFilter(t *testing.T) {
-	key, protector, path := trusttest.Must(statuslog.ReadSubjectKey([]byte(strings.Repeat("k", 32)))), keyfile.Under("a long passphrase"), filepath.Join(t.TempDir(), "key")
+	key := trusttest.Must(statuslog.ReadSubjectKey([]byte(strings.Repeat("k", 32))))
+	protector := keyfile.Under("a long passphrase")
+	path := filepath.Join(t.TempDir(), "key")
 	if err := keyfile.SaveSubjectKey(path, key, protector); err != nil {
 		t.Fatal(err)
 	}

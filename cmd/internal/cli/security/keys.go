@@ -52,7 +52,8 @@ every index. Under systemd, open the sandbox of hutong-keys.service for the devi
 
 Imported and derived keys are used in software. The library needs the extension SDF_InternalDecrypt_ECC. A key in a device decrypts at
 most 128 bytes, so import a key for CertShare. No real device has been tested.`
-	dir, f := cli.RequiredFlag(c, "dir", keyServerDirUsage), c.Flags()
+	dir := cli.RequiredFlag(c, "dir", keyServerDirUsage)
+	f := c.Flags()
 	from := f.String("from", "", "create a node's key server that opens the node keys of this key server, with the same passphrase or device")
 	f.StringVar(&device.Library, "library", "", "absolute path of a device's GM/T 0018 library (default: keys in software)")
 	f.StringVar(&device.Program, "program", "/usr/local/bin/hutong-sdf", "the program that loads the library")
@@ -112,12 +113,14 @@ The offline roles:
 The key usage log has a line for each use or refusal, and the key server refuses to sign while it cannot write there. An intruder can
 displace old lines by a flood of requests, and an older copy of the whole log goes unnoticed, so keep its files and the reports
 elsewhere.`
-	dir, socket := cli.RequiredFlag(c, "dir", keyServerDirUsage), cli.RequiredFlag(c, "socket", "the key server's unix socket")
+	dir := cli.RequiredFlag(c, "dir", keyServerDirUsage)
+	socket := cli.RequiredFlag(c, "socket", "the key server's unix socket")
 	roles := c.Flags().String("roles", "node", "roles that clients may use: node, all, or names with commas")
 	indexes := c.Flags().String("indexes", "", "unused key pairs of the device for new keys, such as 2-40")
 	c.Flags().IntVar(&cfg.UsageLogMiB, "usage-log-mib", keyserver.DefaultUsageLogMiB, "size of the key usage log; the oldest lines are deleted")
 	return cli.Does(c, func([]string) (err error) {
-		cfg.Dir, cfg.Logger = *dir, cli.ServiceLog(c, slog.LevelInfo)
+		cfg.Dir = *dir
+		cfg.Logger = cli.ServiceLog(c, slog.LevelInfo)
 		if cfg.Roles, err = keyclient.ParseRoles(*roles); err != nil {
 			return err
 		}

@@ -65,7 +65,8 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 			return err
 		}
 		defer store.Close()
-		p.Adapter, p.Stranger = store, store.WithWrongToken()
+		p.Adapter = store
+		p.Stranger = store.WithWrongToken()
 		return emitFindings(c, p.Run(c.Context()))
 	})
 }
@@ -100,7 +101,9 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 		if errors.Is(f.Err, adapter.ErrNotOffered) {
 			r.Result = "not-offered"
 		} else if f.Err != nil {
-			r.Result, r.Why, verdict = "broken", f.Err.Error(), cli.ResultError(cli.ExitRefused)
+			r.Result = "broken"
+			r.Why = f.Err.Error()
+			verdict = cli.ResultError(cli.ExitRefused)
 		}
 		rules = append(rules, r)
 	}

@@ -174,8 +174,11 @@ type useOutput struct {
 func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
 	out := useOutput{File: path, Overridden: cli.SetVariables()}
 	if p != nil {
-		out.Profile, out.HasToken, out.HasCA = new(*p), p.Token != "", p.CA != ""
-		out.Profile.Token, out.Profile.CA = "", ""
+		out.Profile = new(*p)
+		out.HasToken = p.Token != ""
+		out.HasCA = p.CA != ""
+		out.Profile.Token = ""
+		out.Profile.CA = ""
 	}
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		if p == nil {
@@ -190,7 +193,8 @@ func showProfile(c *cobra.Command, p *profile.Profile, path string) error {
 }
 
 func printProfile(w i18n.Printer, out useOutput) {
-	p, t := out.Profile, cli.Table{Unwrapped: true}
+	p := out.Profile
+	t := cli.Table{Unwrapped: true}
 	field := func(label phrase.Text, values ...string) {
 		for _, value := range values {
 			if value != "" {

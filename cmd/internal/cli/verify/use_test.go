@@ -56,8 +56,10 @@ func TestProfiles(t *testing.T) {
 	for _, name := range cli.SetVariables() {
 		t.Setenv(name, "")
 	}
-	own, other := echoNode(t, "own", (*httptest.Server).StartTLS), echoNode(t, "other", (*httptest.Server).StartTLS)
-	plain, gone := echoNode(t, "plain", (*httptest.Server).Start), echoNode(t, "gone", (*httptest.Server).Start)
+	own := echoNode(t, "own", (*httptest.Server).StartTLS)
+	other := echoNode(t, "other", (*httptest.Server).StartTLS)
+	plain := echoNode(t, "plain", (*httptest.Server).Start)
+	gone := echoNode(t, "gone", (*httptest.Server).Start)
 	gone.Close()
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: own.Certificate().Raw}) // that of all test servers
 	police := &profile.Profile{Name: "police", Nodes: []string{own.URL}, CA: string(ca), Token: "secret-1"}
@@ -139,7 +141,8 @@ func TestProfiles(t *testing.T) {
 			t.Chdir(dir)
 			continue
 		}
-		got, want := run(t, places.Replace(step[0])), places.Replace(step[1])
+		got := run(t, places.Replace(step[0]))
+		want := places.Replace(step[1])
 		if !strings.Contains(got, want) || strings.Contains(got, "secret") != strings.Contains(want, "secret") {
 			t.Errorf("hutong %s printed %q, want %q in it, and no other token", step[0], got, want)
 		}

@@ -230,10 +230,12 @@ func verifyAll(c *cobra.Command, arguments []string, ask judgeFunc) error {
 		if err == nil {
 			code = cli.ExitCode(cli.ResultOf(result.Verdict.Result))
 		} else {
-			result.Verdict, result.Error = nil, cli.Message(err)
+			result.Verdict = nil
+			result.Error = cli.Message(err)
 		}
 		if worse(code, worst) {
-			worst, out.Worst = code, "could-not-run"
+			worst = code
+			out.Worst = "could-not-run"
 			if err == nil {
 				out.Worst = string(result.Verdict.Result)
 			}

@@ -39,7 +39,8 @@ type batchSummary struct {
 
 // verifyBatch verifies one credential per line, in order. It prints the lines that need attention or, with -o json, every response.
 func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) {
-	lines, size := c.InOrStdin(), int64(0)
+	lines := c.InOrStdin()
+	size := int64(0)
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
@@ -50,7 +51,8 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 		if err != nil {
 			return err
 		}
-		lines, size = f, info.Size()
+		lines = f
+		size = info.Size()
 	}
 	counted := &countingReader{in: lines}
 	responses, err := judgeLines(c, flags, counted)

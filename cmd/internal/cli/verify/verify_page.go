@@ -44,13 +44,15 @@ func verifyPages(c *cobra.Command, path string, show pageSource) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) { // an earlier licence's page must not pass for this one's
 		return err
 	}
-	out, missing := pagesOutput{Pages: []writtenPage{}}, false
+	out := pagesOutput{Pages: []writtenPage{}}
+	missing := false
 	for count := 1; len(out.Pages) < count; {
 		s, err := show(c.Context(), len(out.Pages)+1)
 		if err != nil {
 			return notVerified(err)
 		}
-		out.Verdict, count = s.Verdict, s.PageCount
+		out.Verdict = s.Verdict
+		count = s.PageCount
 		if len(s.Pages) == 0 {
 			break
 		}
@@ -59,7 +61,8 @@ func verifyPages(c *cobra.Command, path string, show pageSource) error {
 			if err != nil {
 				return err
 			}
-			out.Pages, missing = append(out.Pages, writtenPage{file, page.Omitted}), missing || file == ""
+			out.Pages = append(out.Pages, writtenPage{file, page.Omitted})
+			missing = missing || file == ""
 		}
 	}
 	if err := cli.Emit(c, out, func(w i18n.Printer) { printPages(w, &out) }); err != nil {
@@ -74,10 +77,13 @@ func verifyPages(c *cobra.Command, path string, show pageSource) error {
 // writePage returns the name of the file that it wrote, or "" if page has nothing to write.
 func writePage(path string, page disclosure.ShownPage) (string, error) {
 	extension := filepath.Ext(path)
-	stem, content := strings.TrimSuffix(path, extension), []byte(page.SVG)
+	stem := strings.TrimSuffix(path, extension)
+	content := []byte(page.SVG)
 	switch {
 	case page.PDF != nil:
-		path, content = stem+".sealed.pdf", page.PDF // not stem.pdf, which may be the file that was verified
+		// not stem.pdf, which may be the file that was verified
+		path = stem + ".sealed.pdf"
+		content = page.PDF
 	case page.SVG == "":
 		return "", nil
 	case page.Number > 1:

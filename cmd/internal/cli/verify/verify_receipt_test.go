@@ -76,7 +76,10 @@ func TestVerifyReceipt(t *testing.T) {
 	check(altered, cli.ExitRefused, "bad-signature")
 
 	// A list that is past its next update may lack a theft.
-	f.NextNational(func(l *national.List) { l.Provinces[0].HeadKeys, l.NextUpdate = listed, l.Issued+1 })
+	f.NextNational(func(l *national.List) {
+		l.Provinces[0].HeadKeys = listed
+		l.NextUpdate = l.Issued + 1
+	})
 	err = errors.Join(f.PublishNational(t.Context()), nodetest.Until(t.Context(), "the folder has the outdated list", func() (bool, error) {
 		return cli.Now() > f.Chain[2].NextUpdate && f.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
 	}))

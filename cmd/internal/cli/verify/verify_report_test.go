@@ -71,7 +71,8 @@ func TestResultsInChinese(t *testing.T) {
 		verdict.NotRead:       {"没有读到证照", "没有读到回执"},
 	} {
 		reason := verdict.Reason{Code: "file-status-not-stated", ZH: "原因", EN: "reason"}
-		reason.Advice.ZH, reason.Advice.EN = "建议", "advice"
+		reason.Advice.ZH = "建议"
+		reason.Advice.EN = "advice"
 		var b strings.Builder
 		printVerdict(i18n.ZH.To(&b), &verdict.Verdict{Result: result, Reasons: []verdict.Reason{reason}})
 		if start := want[0] + "\n  file-status-not-stated：原因\n    → 建议\n"; !strings.HasPrefix(b.String(), start) {
@@ -89,7 +90,8 @@ func TestAnswerInChinese(t *testing.T) {
 	t.Setenv("HUTONG_LANG", "zh")
 	for status, want := range map[string]string{"active": "有效", "suspended": "已暂扣", "revoked": "已吊销", "not-yet-valid": "尚未生效"} {
 		var b strings.Builder
-		c, a := cli.Root(), api.Answer{}
+		c := cli.Root()
+		a := api.Answer{}
 		c.SetOut(&b)
 		a.Status = status
 		_ = emitAnswer(c, a)

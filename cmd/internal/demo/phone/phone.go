@@ -90,7 +90,8 @@ func Open(c Config) (*Server, error) {
 	mux := http.NewServeMux()
 	mux.Handle("GET "+console.Path, console.New()) // the page uses its style sheet and modules
 	mux.Handle(base+"/", http.StripPrefix(base, s.routes()))
-	s.http.Handler, s.http.ReadHeaderTimeout = mux, 10*time.Second
+	s.http.Handler = mux
+	s.http.ReadHeaderTimeout = 10 * time.Second
 	go func() {
 		defer close(s.done)
 		_ = s.http.Serve(listener) // it ends with Close
@@ -107,7 +108,8 @@ func (s *Server) Close() error {
 
 func (s *Server) routes() http.Handler {
 	files, _ := fs.Sub(static, "static") // the name is valid
-	mux, platform := http.NewServeMux(), s.config.Platform
+	mux := http.NewServeMux()
+	platform := s.config.Platform
 	mux.Handle("GET /", http.FileServerFS(files))
 	mux.Handle("GET /config", answer(func(*http.Request) (any, error) { return s.config, nil }))
 	mux.Handle("GET /requests", answer(func(r *http.Request) (any, error) { return platform.Requests(r.Context()) }))

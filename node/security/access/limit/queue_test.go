@@ -11,7 +11,8 @@ import (
 // TestFairQueue checks that every waiting address gets a slot before any gets a second one.
 func TestFairQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		crowd, counter := netip.MustParsePrefix("198.51.100.7/32"), netip.MustParsePrefix("203.0.113.9/32")
+		crowd := netip.MustParsePrefix("198.51.100.7/32")
+		counter := netip.MustParsePrefix("203.0.113.9/32")
 		turns := NewQueue(1)
 		if err := turns.Acquire(t.Context(), crowd); err != nil {
 			t.Fatal(err)

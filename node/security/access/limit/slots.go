@@ -75,7 +75,8 @@ func (s *Slots) victim(from netip.Prefix) (victim *Slot) {
 	earliest := time.Now()
 	for _, o := range s.used {
 		if s.counts[o.from] > s.counts[from] && o.slowAfter.Before(earliest) {
-			victim, earliest = o, o.slowAfter
+			victim = o
+			earliest = o.slowAfter
 		}
 	}
 	return victim

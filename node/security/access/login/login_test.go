@@ -128,7 +128,8 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestFailuresLimitOneAddressForOneSecond(t *testing.T) {
-	f, forged := newFixture(), newFixture().request()
+	f := newFixture()
+	forged := newFixture().request()
 	for range maxFailures {
 		f.verify(forged)
 	}

@@ -96,7 +96,8 @@ func (s *Nonces) forget(before int64) {
 				delete(s.counts, certificate)
 			}
 		}
-		s.total, s.forgotten = s.total-len(nonces), max(s.forgotten, created)
+		s.total = s.total - len(nonces)
+		s.forgotten = max(s.forgotten, created)
 		delete(s.spent, created)
 	}
 }

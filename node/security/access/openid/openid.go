@@ -60,7 +60,8 @@ type attempt struct {
 
 // New returns a client that has not contacted the provider yet.
 func New(cfg Config) *Client {
-	cfg.NameClaim, cfg.GroupsClaim = cmp.Or(cfg.NameClaim, "sub"), cmp.Or(cfg.GroupsClaim, "groups")
+	cfg.NameClaim = cmp.Or(cfg.NameClaim, "sub")
+	cfg.GroupsClaim = cmp.Or(cfg.GroupsClaim, "groups")
 	return &Client{cfg: cfg, http: newHTTPClient(cfg.Roots)}
 }
 
@@ -108,7 +109,8 @@ func (c *Client) Finish(ctx context.Context, encrypted string, query url.Values)
 func (c *Client) redeem(ctx context.Context, provider *oidc.Provider, code, verifier string) (raw string, _ error) {
 	tokens, err := c.oauth(provider).Exchange(oidc.ClientContext(ctx, c.http), code, oauth2.VerifierOption(verifier))
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		cause, status := CodeRefused, refusal.Response.StatusCode
+		cause := CodeRefused
+		status := refusal.Response.StatusCode
 		switch {
 		case status >= http.StatusInternalServerError:
 			cause = Unavailable

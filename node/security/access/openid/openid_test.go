@@ -173,7 +173,8 @@ func TestEachCauseIsExplained(t *testing.T) {
 	if len(causes) == 0 {
 		t.Fatal("cause.go has no causes")
 	}
-	page, manual := read("../../../server/console/static/lib/signin.js"), read("../../../../docs/operate/routine.md")
+	page := read("../../../server/console/static/lib/signin.js")
+	manual := read("../../../../docs/operate/routine.md")
 	for _, c := range causes {
 		if !regexp.MustCompile(`\n  "?`+c[1]+`"?: `).MatchString(page) || !strings.Contains(manual, "`"+c[1]+"`") {
 			t.Errorf("the sign-in page or the manual lacks the cause %s", c[1])

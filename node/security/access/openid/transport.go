@@ -21,7 +21,8 @@ const MaxCalls = 16
 
 func newHTTPClient(roots *x509.CertPool) *http.Client {
 	client := outbound.NewClient(outbound.Config{Roots: roots, MaxConns: MaxCalls})
-	client.Transport, client.Timeout = strictTransport{client.Transport}, requestTimeout
+	client.Transport = strictTransport{client.Transport}
+	client.Timeout = requestTimeout
 	return client
 }
 

@@ -19,7 +19,8 @@ import (
 func TestCertificateEnds(t *testing.T) {
 	for _, want := range []error{access.ErrCertificateExpired, access.ErrUnknownCertificate} {
 		synctest.Test(t, func(t *testing.T) {
-			path, now := filepath.Join(t.TempDir(), "access.yaml"), trust.TimeOf(time.Now())
+			path := filepath.Join(t.TempDir(), "access.yaml")
+			now := trust.TimeOf(time.Now())
 			template := certs.Template{CommonName: "li", NotBefore: now, NotAfter: now.Add(time.Minute)}
 			c := trusttest.Must(certs.Parse(trusttest.Must(certs.SelfSigned(rand.Reader, template, trusttest.Must(sm2sig.Generate(nil))))))
 			err := errors.Join(access.Create(path), access.Enrol(path, access.Principal{Name: "li", Role: access.RoleOperator}, c))

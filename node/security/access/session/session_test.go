@@ -69,7 +69,8 @@ func TestRemovedToken(t *testing.T) {
 
 func TestOtherNodes(t *testing.T) {
 	signedIn(t, func(t *testing.T, m *Manager, s Session, _ string) {
-		foreign, behind := m.cfg, m.cfg
+		foreign := m.cfg
+		behind := m.cfg
 		foreign.Key[0]++
 		behind.Clock = func() time.Time { return time.Now().Add(-time.Hour) }
 		wantOpen(t, "in the same cluster", New(m.cfg), s, nil)

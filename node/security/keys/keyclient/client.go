@@ -75,7 +75,8 @@ func New(cfg Config) *Client {
 func (c *Client) Close() {
 	c.mu.Lock()
 	idle := c.idle
-	c.idle, c.closed = nil, true
+	c.idle = nil
+	c.closed = true
 	c.mu.Unlock()
 	for _, conn := range idle {
 		conn.Close()
@@ -158,7 +159,8 @@ func (c *Client) takeIdle() (conn *connection) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if last := len(c.idle) - 1; last >= 0 {
-		conn, c.idle = c.idle[last], c.idle[:last]
+		conn = c.idle[last]
+		c.idle = c.idle[:last]
 	}
 	return conn
 }

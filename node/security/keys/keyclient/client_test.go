@@ -16,7 +16,10 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var private, message = trusttest.NewKey(), []byte("message")
+var (
+	private = trusttest.NewKey()
+	message = []byte("message")
+)
 
 func fileOf(role Role) []byte {
 	f := File{Role: role, Encrypted: []byte{1}}
@@ -79,7 +82,9 @@ func TestBadKeyServers(t *testing.T) {
 		"other role":    answers(frame.OK, fileOf(RoleList)),
 	} {
 		var observed []error
-		timeout, hangs := time.Minute, name == "silent" || name == "stalls" // a timeout would hide a wrong answer that is accepted
+		// a timeout would hide a wrong answer that is accepted
+		timeout := time.Minute
+		hangs := name == "silent" || name == "stalls"
 		if hangs {
 			timeout = 50 * time.Millisecond
 		}
@@ -101,7 +106,8 @@ func TestBadKeyServers(t *testing.T) {
 
 func TestHandshakesBlockNoHead(t *testing.T) {
 	const flood = maxCalls + maxHandshakes
-	arrived, release := make(chan bool, flood), make(chan bool)
+	arrived := make(chan bool, flood)
+	release := make(chan bool)
 	c := fake(t, Config{Timeout: time.Minute}, func(conn net.Conn, request frame.Frame) {
 		if bytes.Equal(request.Key, fileOf(RoleTLCPSign)) {
 			arrived <- true

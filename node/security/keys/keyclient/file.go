@@ -71,7 +71,8 @@ func ParseFile(data []byte) (*File, error) {
 	if err != nil {
 		return nil, errFile
 	}
-	f.Public, f.ID = public, public.ID()
+	f.Public = public
+	f.ID = public.ID()
 	return f, nil
 }
 

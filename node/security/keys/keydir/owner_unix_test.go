@@ -46,7 +46,8 @@ func TestWriteKeepsTheOwner(t *testing.T) {
 
 func TestCheckUser(t *testing.T) {
 	asRoot(t)
-	own, others := t.TempDir(), t.TempDir()
+	own := t.TempDir()
+	others := t.TempDir()
 	if err := os.Chown(others, outsider, outsider); err != nil {
 		t.Fatal(err)
 	}

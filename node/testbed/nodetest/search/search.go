@@ -50,7 +50,8 @@ type pattern struct {
 func For(texts ...string) *Search {
 	s := new(Search)
 	for _, text := range texts {
-		digest, gb := sm3.Sum([]byte(text)), must(simplifiedchinese.GB18030.NewEncoder().String(text))
+		digest := sm3.Sum([]byte(text))
+		gb := must(simplifiedchinese.GB18030.NewEncoder().String(text))
 		for _, form := range []string{text, gb, url.QueryEscape(text), strings.Trim(strconv.QuoteToASCII(text), `"`), string(digest[:])} {
 			s.Add(text, []byte(form))
 		}

@@ -90,7 +90,8 @@ func (r *Reader) Read(data string) (f File, _ error) {
 		}
 		_, intact := c.Sealed.Parties(nil)
 		if intact && !slices.Contains(f.Ranges, c.File.Own) {
-			f.Ranges, f.Whole = append(f.Ranges, c.File.Own), !c.File.Partial
+			f.Ranges = append(f.Ranges, c.File.Own)
+			f.Whole = !c.File.Partial
 		}
 		return intact
 	}

@@ -17,7 +17,8 @@ import (
 
 func TestRead(t *testing.T) {
 	const code = "11310000002420084Y"
-	own, other := ofdtest.NewAuthority(t, code), ofdtest.NewAuthority(t, "11310000002420164J")
+	own := ofdtest.NewAuthority(t, code)
+	other := ofdtest.NewAuthority(t, "11310000002420164J")
 	seal := func(f pdfbuild.File, by ofdtest.Holder) (pdfbuild.File, trust.Digest) {
 		f = pdftest.Seal(t, f, pdftest.Signing{Value: ofdtest.Value{Signer: by}})
 		from, to := pdftest.Gap(f.Data)

@@ -80,7 +80,8 @@ func NewDatabase(cfg Config) (_ *Database, err error) {
 		return nil, errors.New("the database address: this sslmode would ignore sslrootcert; use sslmode=verify-full")
 	}
 	u.RawQuery = strings.ReplaceAll(options.Encode(), "+", "%20")
-	cfg.Query, cfg.Timeout = strings.TrimRight(strings.TrimPrefix(cfg.Query, byteOrderMark), "; \t\r\n"), cmp.Or(cfg.Timeout, time.Minute)
+	cfg.Query = strings.TrimRight(strings.TrimPrefix(cfg.Query, byteOrderMark), "; \t\r\n")
+	cfg.Timeout = cmp.Or(cfg.Timeout, time.Minute)
 	cfg.Zone = cmp.Or(cfg.Zone, trust.China)
 	d := &Database{cfg: cfg, idle: make(chan connection, 1), location: cmp.Or(options.Get("host"), u.Host) + u.Path}
 	switch u.Scheme {
@@ -143,7 +144,9 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 		}
 		if order, err = readHeader(header, true); err == nil {
 			naming = namingColumn(order)
-			fields, row.Dated, result.Follows = all, slices.Contains(order, Changed), d.prepareChanges(all, order)
+			fields = all
+			row.Dated = slices.Contains(order, Changed)
+			result.Follows = d.prepareChanges(all, order)
 		}
 		return err
 	}, func(values [][]byte) (err error) {
@@ -203,11 +206,14 @@ func (d *Database) prepareChanges(fields []field, order []Column) bool {
 	if i < 0 || fields[i].layout == "" {
 		return false
 	}
-	changed, start, end := fields[i], "SELECT * FROM "+d.table("q"), ""
+	changed := fields[i]
+	start := "SELECT * FROM " + d.table("q")
+	end := ""
 	// A new row must not hide an older one about the same licence.
 	if naming := namingColumn(order); naming >= 0 {
 		name := fields[naming].quoted
-		start, end = fmt.Sprintf("SELECT * FROM %s WHERE a.%s IN (SELECT q.%[2]s FROM %s", d.table("a"), name, d.table("q")), ")"
+		start = fmt.Sprintf("SELECT * FROM %s WHERE a.%s IN (SELECT q.%[2]s FROM %s", d.table("a"), name, d.table("q"))
+		end = ")"
 	}
 	d.changes.Store(new(func(since time.Time) string {
 		return fmt.Sprintf("%s WHERE q.%s >= '%s'%s", start, changed.quoted, since.In(cmp.Or(changed.zone, d.cfg.Zone)).Format(changed.layout), end)

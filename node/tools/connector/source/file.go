@@ -106,7 +106,8 @@ func csvParser(header []byte) (func([]byte, *Row), error) {
 	order, err := readHeader(fields, false)
 	return func(text []byte, row *Row) {
 		fields, err := split(text)
-		row.Dated, row.Malformed = slices.Contains(order, Changed), err != nil || len(fields) != len(order)
+		row.Dated = slices.Contains(order, Changed)
+		row.Malformed = err != nil || len(fields) != len(order)
 		for i := range min(len(fields), len(order)) {
 			row.Fields[order[i]] = strings.TrimSpace(fields[i])
 		}

@@ -23,8 +23,11 @@ type mysqlSession struct{ db *sql.DB }
 
 func mySQL(u *url.URL) (func(context.Context) (connection, error), error) {
 	cfg := mysql.NewConfig()
-	cfg.Net, cfg.Addr, cfg.DBName = "tcp", net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "3306")), strings.TrimPrefix(u.Path, "/")
-	cfg.User, cfg.Logger = u.User.Username(), &mysql.NopLogger{}
+	cfg.Net = "tcp"
+	cfg.Addr = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "3306"))
+	cfg.DBName = strings.TrimPrefix(u.Path, "/")
+	cfg.User = u.User.Username()
+	cfg.Logger = &mysql.NopLogger{}
 	cfg.Passwd, _ = u.User.Password()
 	err := cfg.Apply(mysql.Charset("utf8mb4", "")) // a server may ignore the character set of the handshake
 	if err != nil {
@@ -47,7 +50,8 @@ func mySQL(u *url.URL) (func(context.Context) (connection, error), error) {
 // mysqlTLS gives sslmode and sslrootcert the meaning that they have for PostgreSQL.
 func mysqlTLS(u *url.URL) (*tls.Config, error) {
 	options := u.Query()
-	mode, file := options.Get("sslmode"), options.Get("sslrootcert")
+	mode := options.Get("sslmode")
+	file := options.Get("sslrootcert")
 	options.Del("sslmode")
 	options.Del("sslrootcert")
 	switch {
@@ -98,9 +102,12 @@ func (m mysqlSession) read(ctx context.Context, statement string, header func([]
 	if err != nil {
 		return err
 	}
-	fields, values, targets := make([]field, len(types)), make([][]byte, len(types)), make([]any, len(types))
+	fields := make([]field, len(types))
+	values := make([][]byte, len(types))
+	targets := make([]any, len(types))
 	for i, t := range types {
-		fields[i], targets[i] = mysqlField(t, zone), &values[i]
+		fields[i] = mysqlField(t, zone)
+		targets[i] = &values[i]
 	}
 	for err = header(fields); err == nil && rows.Next(); {
 		if err = rows.Scan(targets...); err == nil {
@@ -117,7 +124,8 @@ func mysqlField(t *sql.ColumnType, zone *time.Location) field {
 	f := field{name: t.Name(), quoted: "`" + strings.ReplaceAll(t.Name(), "`", "``") + "`"}
 	switch t.DatabaseTypeName() {
 	case "TIMESTAMP":
-		f.layout, f.zone = time.DateTime, zone
+		f.layout = time.DateTime
+		f.zone = zone
 	case "DATETIME":
 		f.layout = time.DateTime
 	case "DATE":

@@ -21,7 +21,8 @@ func postgreSQL(u *url.URL) (func(context.Context) (connection, error), error) {
 	if err != nil { // its text may have the password
 		return nil, errors.New("the database address has a wrong parameter, or names a file that cannot be read")
 	}
-	cfg.RuntimeParams["client_encoding"], cfg.RuntimeParams["application_name"] = "UTF8", "hutong"
+	cfg.RuntimeParams["client_encoding"] = "UTF8"
+	cfg.RuntimeParams["application_name"] = "hutong"
 	return func(ctx context.Context) (connection, error) {
 		conn, err := pgconn.ConnectConfig(ctx, cfg)
 		if err != nil && unknownSignIn.MatchString(err.Error()) {
@@ -72,7 +73,10 @@ func (p postgres) query(ctx context.Context, statement string, header func([]fie
 
 // explain names the causes that running the query by hand would not show. It does not read the message, which has the server's language.
 func (p postgres) explain(refused *pgconn.PgError) error {
-	const notInRepertoire, untranslatable = "22021", "22P05"
+	const (
+		notInRepertoire = "22021"
+		untranslatable  = "22P05"
+	)
 	switch {
 	case refused.Routine == "check_enable_rls":
 		return fmt.Errorf("%w: row-level security may hide rows from this account; give it BYPASSRLS: %w", ErrIncomplete, refused)

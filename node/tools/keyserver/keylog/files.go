@@ -117,7 +117,8 @@ func (c *Config) verify(x extent) (count uint64, err error) {
 		if number > x.First && (first.Start == nil || first.Start.Previous != previous) {
 			return count, fmt.Errorf("%w: the end of %s is missing", ErrDamaged, fileName(number-1))
 		}
-		previous, count = lines[len(lines)-1].check, count+uint64(len(lines))
+		previous = lines[len(lines)-1].check
+		count = count + uint64(len(lines))
 	}
 	return count, nil
 }

@@ -95,7 +95,8 @@ func Open(cfg Config) (*Log, error) {
 			return nil, err
 		}
 		l.state.apply(&e)
-		l.written.Size, l.written.Check = line.end, line.check
+		l.written.Size = line.end
+		l.written.Check = line.check
 	}
 	if l.file, err = os.OpenFile(filepath.Join(cfg.Dir, fileName(l.written.Last)), os.O_WRONLY, 0); err != nil {
 		return nil, err
@@ -186,7 +187,8 @@ func (l *Log) write(e Entry) error {
 	if _, err := l.file.WriteAt(line, l.written.Size); err != nil {
 		return cmp.Or(l.fail(l.file.Truncate(l.written.Size)), err)
 	}
-	l.written.Size, l.written.Check = l.written.Size+int64(len(line)), check
+	l.written.Size = l.written.Size + int64(len(line))
+	l.written.Check = check
 	l.state.apply(&e)
 	return nil
 }
@@ -262,7 +264,8 @@ func (l *Log) rotate() error {
 	if err := l.fail(l.file.Sync()); err != nil {
 		return err
 	}
-	old, name := l.written, fileName(l.written.Last+1)
+	old := l.written
+	name := fileName(l.written.Last + 1)
 	first, err := l.cfg.create(name, startEntry(&l.state, old.Check))
 	if err != nil {
 		return err
@@ -280,7 +283,9 @@ func (l *Log) rotate() error {
 		return errors.Join(err, f.Close())
 	}
 	err = l.file.Close()
-	l.file, l.written, l.synced = f, next, next
+	l.file = f
+	l.written = next
+	l.synced = next
 	for number := old.First; number < next.First; number++ {
 		err = errors.Join(err, os.Remove(filepath.Join(l.cfg.Dir, fileName(number))))
 	}

@@ -57,7 +57,8 @@ func TestBoundedAndCrashSafe(t *testing.T) {
 	}
 	check(t, l.Append(signed(12)))
 	keys, _ := l.Inventory()
-	r, files := l.Verify(), len(trusttest.Must(os.ReadDir(l.cfg.Dir)))
+	r := l.Verify()
+	files := len(trusttest.Must(os.ReadDir(l.cfg.Dir)))
 	if r.Problem != "" || r.Lines != 12 || keys[0].Uses != 1012 || files != 4 {
 		t.Errorf("Verify = %+v with %d uses and %d files, want 12 lines, 1012 uses, 4 files", r, keys[0].Uses, files)
 	}

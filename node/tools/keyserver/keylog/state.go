@@ -118,9 +118,11 @@ func (s *state) apply(e *Entry) {
 	case e.Failure != "":
 		key.Failures += max(e.Count, 1)
 	case e.Op == OpDestroy:
-		key.Destroyed, key.DestroyedBy = e.Time, e.By
+		key.Destroyed = e.Time
+		key.DestroyedBy = e.By
 	default:
-		key.Uses, key.LastUsed = key.Uses+max(e.Count, 1), e.Time
+		key.Uses = key.Uses + max(e.Count, 1)
+		key.LastUsed = e.Time
 	}
 	s.keys[e.Key] = key
 }

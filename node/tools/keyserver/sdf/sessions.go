@@ -114,7 +114,8 @@ func (d *Device) answered(index uint32, err error) {
 
 func (d *Device) open() (*session, error) {
 	d.mu.Lock()
-	err, early := d.absent, time.Now().Before(d.retryAt)
+	err := d.absent
+	early := time.Now().Before(d.retryAt)
 	d.mu.Unlock()
 	if early {
 		return nil, err
@@ -128,7 +129,8 @@ func (d *Device) open() (*session, error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.absent, d.retryAt = err, time.Now().Add(backoff)
+	d.absent = err
+	d.retryAt = time.Now().Add(backoff)
 	return nil, err
 }
 

@@ -34,8 +34,12 @@ type Picture struct {
 
 // DER returns the encoding of s. Pass it to Sign to make a v4 or v5 seal.
 func (s SealInfo) DER() []byte {
-	const organization, millimetres = 1, 40
-	listType, moment := 1, der.GeneralizedTime
+	const (
+		organization = 1
+		millimetres  = 40
+	)
+	listType := 1
+	moment := der.GeneralizedTime
 	if s.Digests {
 		listType = 2
 	}

@@ -23,12 +23,25 @@ func (h *Quirk) Document(t T, a *Authority, metadata ...string) []byte {
 // Quirks lists the deviations that package ofd tolerates and reports.
 var Quirks = []Quirk{
 	{"zero bits left out", "bits-trimmed", sealedBy(func(s *Seal, v *Value) {
-		s.Bits, v.Bits, s.ZeroEnd, v.ZeroEnd = BitsTrimmed, BitsTrimmed, true, true
+		s.Bits = BitsTrimmed
+		v.Bits = BitsTrimmed
+		s.ZeroEnd = true
+		v.ZeroEnd = true
 	})},
-	{"bytes counted as unused bits", "bits-counted", sealedBy(func(s *Seal, v *Value) { s.Bits, v.Bits = BitsCounted, BitsCounted })},
-	{"signature in 64 bytes", "raw-signature", sealedBy(func(s *Seal, v *Value) { s.Raw, v.Raw = true, true })},
+	{"bytes counted as unused bits", "bits-counted", sealedBy(func(s *Seal, v *Value) {
+		s.Bits = BitsCounted
+		v.Bits = BitsCounted
+	})},
+	{"signature in 64 bytes", "raw-signature", sealedBy(func(s *Seal, v *Value) {
+		s.Raw = true
+		v.Raw = true
+	})},
 	{"algorithm without its arc", "algorithm-typo", sealedBy(func(_ *Seal, v *Value) { v.Algorithm = stdasn1.ObjectIdentifier{1, 2, 156, 10197, 501} })},
-	{"time as text", "time-as-text", sealedBy(func(s *Seal, v *Value) { s.Version, v.Form, v.TimeText = 1, V1, "2025-01-01T00:00:00.377" })},
+	{"time as text", "time-as-text", sealedBy(func(s *Seal, v *Value) {
+		s.Version = 1
+		v.Form = V1
+		v.TimeText = "2025-01-01T00:00:00.377"
+	})},
 	{"seal older than its maker", "seal: dated before its maker's certificate begins", sealedBy(func(s *Seal, _ *Value) { s.Created = Begin - 3*day })},
 	{"checksum after the data", "zip-checksum", func(t T, a *Authority, f Files) []byte { return f.Sign(t, a.signing(t, nil)).ZipWithChecksums(t) }},
 	{"signed again with messages", "signed-again", func(t T, a *Authority, f Files) []byte {
@@ -44,7 +57,8 @@ const day = 24 * 3600
 
 // signing returns a GB/T 38540 signing by a. If change is not nil, it adjusts the seal and the signature first.
 func (a *Authority) signing(t T, change func(*Seal, *Value)) Signing {
-	s, v := Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}, Value{Form: V4, Signer: a.Signer}
+	s := Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}
+	v := Value{Form: V4, Signer: a.Signer}
 	if change != nil {
 		change(&s, &v)
 	}

@@ -47,7 +47,8 @@ func (s Seal) Make(t T) []byte {
 			Picture:    s.Picture,
 		}.DER()
 	}
-	maker, algorithm := der.Octets(s.Maker.Certificate.Raw), der.OID(ofdbuild.SM2WithSM3...)
+	maker := der.Octets(s.Maker.Certificate.Raw)
+	algorithm := der.OID(ofdbuild.SM2WithSM3...)
 	message := s.Info
 	if s.Version == 1 {
 		message = der.Sequence(s.Info, maker, algorithm)

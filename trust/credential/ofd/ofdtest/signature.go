@@ -117,7 +117,11 @@ func signerInfos(signer Holder, digestAlgorithm []byte, attributes [][]byte, alg
 }
 
 // The last arcs of the PKCS #9 attribute types.
-const contentType, messageDigest, signingTime = 3, 4, 5
+const (
+	contentType   = 3
+	messageDigest = 4
+	signingTime   = 5
+)
 
 func attribute(arc int, value []byte) []byte {
 	return der.Sequence(der.OID(1, 2, 840, 113549, 1, 9, arc), der.Set(value))

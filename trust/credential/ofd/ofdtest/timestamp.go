@@ -32,7 +32,8 @@ func (s Stamp) Make(t T, value []byte) []byte {
 	info := der.Sequence(der.Int(1), der.OID(1, 2, 3, 4), imprint, der.Int(7), genTime, s.AfterTime)
 
 	oidTSTInfo := der.OID(1, 2, 840, 113549, 1, 9, 16, 1, 4)
-	kind, sum := oidTSTInfo, digest(info)
+	kind := oidTSTInfo
+	sum := digest(info)
 	if s.NoType {
 		kind = der.OID(1, 2, 840, 113549, 1, 7, 1)
 	}

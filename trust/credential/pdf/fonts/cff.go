@@ -43,7 +43,9 @@ func compactFont(name string, shapes []shape) []byte {
 		charset = binary.BigEndian.AppendUint16(charset, uint16(cid))
 	}
 	selection := binary.BigEndian.AppendUint16([]byte{3, 0, 1, 0, 0, 0}, uint16(count)) // format 3: one range, all in dictionary 0
-	glyphs, private, box := index(programs...), entry(opNominalWidthX, 0), bounds(shapes)
+	glyphs := index(programs...)
+	private := entry(opNominalWidthX, 0)
+	box := bounds(shapes)
 
 	// Every operand has five bytes, so the head's length does not depend on the offsets in it.
 	head := func(at int) []byte {

@@ -71,7 +71,11 @@ func parse(file []byte) (*sfnt.Font, error) {
 // aligned returns the first font of a collection with every table at a multiple of four bytes. Package sfnt insists on that, and the
 // collections of WenQuanYi and Arphic do not keep to it. Anything else is returned as it is.
 func aligned(file []byte) []byte {
-	const header, record = 12, 16 // bytes in a table directory (ISO/IEC 14496-22, 4.5)
+	// bytes in a table directory (ISO/IEC 14496-22, 4.5)
+	const (
+		header = 12
+		record = 16
+	)
 	number := binary.BigEndian.Uint32
 	if len(file) < 16 || string(file[:4]) != "ttcf" || uint64(number(file[12:]))+header > uint64(len(file)) {
 		return file
@@ -83,7 +87,8 @@ func aligned(file []byte) []byte {
 	}
 	out := slices.Clone(directory[:end])
 	for at := header; at < end; at += record {
-		offset, length := uint64(number(out[at+8:])), uint64(number(out[at+12:]))
+		offset := uint64(number(out[at+8:]))
+		length := uint64(number(out[at+12:]))
 		if offset+length > uint64(len(file)) || len(out) > 2*len(file) {
 			return file
 		}
@@ -148,7 +153,11 @@ func load(face *sfnt.Font, r rune, size fixed.Int26_6) (shape, bool) {
 
 // standIn returns a frame with the hexadecimal digits in two rows. An empty text gives an empty frame.
 func standIn(digits string) shape {
-	const digitSize, pitch, lineHeight = 400, 250, 370
+	const (
+		digitSize  = 400
+		pitch      = 250
+		lineHeight = 370
+	)
 	var outline sfnt.Segments
 	for _, corners := range [][4][2]fixed.Int26_6{ // the inner one runs the other way, and so cuts the hole
 		{{40, 100}, {960, 100}, {960, -860}, {40, -860}},

@@ -70,7 +70,8 @@ func (u *Subset) Widened(g Glyph, advance float64) Glyph {
 			return g
 		}
 		code = uint16(len(u.shapes))
-		u.runes, u.shapes = append(u.runes, u.runes[g.Code]), append(u.shapes, shape{u.shapes[g.Code].outline, units})
+		u.runes = append(u.runes, u.runes[g.Code])
+		u.shapes = append(u.shapes, shape{u.shapes[g.Code].outline, units})
 		u.widened[Glyph{g.Code, advance}] = code
 	}
 	return Glyph{code, advance}
@@ -83,9 +84,11 @@ func (u *Subset) add(r rune) uint16 {
 	}
 	glyph, found := u.set.shape(r)
 	if !found {
-		glyph, u.unshown[r] = standIn(fmt.Sprintf("%04X", r)), true
+		glyph = standIn(fmt.Sprintf("%04X", r))
+		u.unshown[r] = true
 	}
-	u.runes, u.shapes = append(u.runes, r), append(u.shapes, glyph)
+	u.runes = append(u.runes, r)
+	u.shapes = append(u.shapes, glyph)
 	return uint16(len(u.shapes) - 1)
 }
 

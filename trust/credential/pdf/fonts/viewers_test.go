@@ -32,7 +32,8 @@ func pageOf(u *fonts.Subset, text []rune) []byte {
 		fmt.Fprintf(&content, "BT /F %d Tf %d %d Td <%04X> Tj ET\n", size, i*size, size/2, u.Glyph(r).Code)
 	}
 	objects := u.Objects(5)
-	objects[1], objects[2] = "<</Type/Catalog/Pages 2 0 R>>", "<</Type/Pages/Count 1/Kids[3 0 R]>>"
+	objects[1] = "<</Type/Catalog/Pages 2 0 R>>"
+	objects[2] = "<</Type/Pages/Count 1/Kids[3 0 R]>>"
 	objects[3] = fmt.Sprintf("<</Type/Page/Parent 2 0 R/MediaBox[0 0 %d %d]/Contents 4 0 R/Resources<</Font<</F 5 0 R>>>>>>", len(text)*size, 2*size)
 	objects[4] = pdfbuild.Stream("", content.String())
 	return pdfbuild.File{}.Update(objects).Data
@@ -102,7 +103,8 @@ func TestViewers(t *testing.T) {
 			t.Fatal(err)
 		}
 		const absent = '\U0010FF00'
-		text, file := append([]rune(row.text), absent), filepath.Join(t.TempDir(), "text.pdf")
+		text := append([]rune(row.text), absent)
+		file := filepath.Join(t.TempDir(), "text.pdf")
 		if err := os.WriteFile(file, pageOf(set.Subset(), text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -84,7 +84,8 @@ func (s *scanner) accept(text string) bool {
 // digits reads an integer without a sign, up to maxCount.
 func (s *scanner) digits() (int, bool) {
 	s.skip()
-	from, n := s.at, int64(0)
+	from := s.at
+	n := int64(0)
 	for ; s.at < len(s.data) && s.data[s.at]-'0' <= 9 && n <= maxCount; s.at++ {
 		n = n*10 + int64(s.data[s.at]-'0')
 	}

@@ -118,7 +118,10 @@ func (f *File) inflate(data []byte, offset int) ([]byte, error) {
 	if err := f.budget.Take(1, inflater+budget.Work(len(data))*deflatedByte); err != nil {
 		return nil, err
 	}
-	const header, chunk = 2, 32 << 10
+	const (
+		header = 2
+		chunk  = 32 << 10
+	)
 	r := flate.NewReader(bytes.NewReader(data[min(header, len(data)):]))
 	var out bytes.Buffer
 	for {
@@ -145,8 +148,14 @@ func unpredict(data []byte, parameters Dict) ([]byte, bool) {
 		}
 		return otherwise
 	}
-	const none, tiff, firstPNG, lastPNG = 1, 2, 10, 15
-	predictor, columns := get("Predictor", none), get("Columns", 1)
+	const (
+		none     = 1
+		tiff     = 2
+		firstPNG = 10
+		lastPNG  = 15
+	)
+	predictor := get("Predictor", none)
+	columns := get("Columns", 1)
 	switch {
 	case predictor == none:
 		return data, true
@@ -175,7 +184,9 @@ func unpredict(data []byte, parameters Dict) ([]byte, bool) {
 				up = int(out[len(out)-columns])
 			}
 			c += byte(predict(method, left, up, corner))
-			out, left, corner = append(out, c), int(c), up
+			out = append(out, c)
+			left = int(c)
+			corner = up
 		}
 	}
 	return out, true

@@ -16,7 +16,8 @@ func (s *scanner) name() Name {
 	for i := 0; i < len(written); i++ {
 		if written[i] == '#' && i+2 < len(written) {
 			if longer, err := hex.AppendDecode(name, written[i+1:i+3]); err == nil {
-				name, i = longer, i+2
+				name = longer
+				i = i + 2
 				continue
 			}
 		}
@@ -27,7 +28,8 @@ func (s *scanner) name() Name {
 
 // text reads a string after its opening bracket (7.3.4).
 func (s *scanner) text(isHex bool) (Object, error) {
-	start, read := s.at-1, s.literal
+	start := s.at - 1
+	read := s.literal
 	if isHex {
 		read = s.hexadecimal
 	}
@@ -74,7 +76,8 @@ func (s *scanner) literal() ([]byte, bool) {
 			value = s.escape(value)
 			continue
 		case '\r':
-			c, s.at = '\n', afterLineEnd(s.data, s.at-1)
+			c = '\n'
+			s.at = afterLineEnd(s.data, s.at-1)
 		case '(':
 			open++
 		case ')':

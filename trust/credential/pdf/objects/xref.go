@@ -124,7 +124,8 @@ func (f *File) readStream(s *scanner) (Dict, error) {
 	}
 	width := widths[0] + widths[1] + widths[2]
 	for ; len(index) > 0; index = index[2:] {
-		first, n := index[0], index[1]
+		first := index[0]
+		n := index[1]
 		if err := f.reserve(n); err != nil {
 			return Dict{}, err
 		}
@@ -146,7 +147,8 @@ func rowEntry(row []byte, widths []int) entry {
 		for _, c := range row[:width] {
 			v = v<<8 | uint64(c)
 		}
-		fields[i], row = int(min(v, maxCount)), row[width:]
+		fields[i] = int(min(v, maxCount))
+		row = row[width:]
 	}
 	switch {
 	case widths[0] == 0 || fields[0] == plain:

@@ -67,7 +67,8 @@ func (f File) Update(objects Objects) File {
 	prev := fmt.Sprintf("/Prev %d", f.xref)
 	if len(f.Data) == 0 {
 		out.WriteString("%PDF-1.7\n%\xe2\xe3\xcf\xd3\n")
-		places[0], prev = place{free, 0, 65535}, ""
+		places[0] = place{free, 0, 65535}
+		prev = ""
 	}
 	write := func(number int, text string) {
 		places[number] = place{kind: plain, at: out.Len()}
@@ -153,7 +154,8 @@ func xrefStream(places map[int]place, entries string) string {
 			row := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32([]byte{byte(p.kind)}, uint32(p.at)), uint16(p.index))
 			rows = append(rows, up)
 			for i, c := range row {
-				rows, above[i] = append(rows, c-above[i]), c
+				rows = append(rows, c-above[i])
+				above[i] = c
 			}
 		}
 	}

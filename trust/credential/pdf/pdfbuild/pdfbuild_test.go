@@ -67,7 +67,8 @@ func TestEachSealFramesItsRevision(t *testing.T) {
 }
 
 func TestSealFails(t *testing.T) {
-	file, broken := pdfbuild.New(pdfbuild.Page{}), errors.New("no key")
+	file := pdfbuild.New(pdfbuild.Page{})
+	broken := errors.New("no key")
 	if _, err := file.Seal(pdfbuild.Signature{Room: 31, Sign: digest}); err == nil {
 		t.Error("Seal put 32 bytes into the room for 31")
 	}

@@ -31,7 +31,8 @@ type Signature struct {
 // Seal returns the file, which must come from New, with one more revision that holds the signature. The dictionary is object
 // f.Next(), and its field or annotation is the next. It fails if Sign does, or if the value needs more room.
 func (f File) Seal(s Signature) (File, error) {
-	value, holder := f.Next(), f.Next()+1
+	value := f.Next()
+	holder := f.Next() + 1
 	subtype := "BJCA:Annot"
 	f.annotations += fmt.Sprintf(" %d 0 R", holder)
 	objects := Objects{PageObject: page("/Annots[" + f.annotations + "]")}

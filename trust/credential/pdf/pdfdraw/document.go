@@ -120,7 +120,8 @@ func (p *Page) state(format string, args ...any) {
 	state := "<<" + fmt.Sprintf(format, args...) + ">>"
 	i := slices.Index(p.doc.states, state)
 	if i < 0 {
-		i, p.doc.states = len(p.doc.states), append(p.doc.states, state)
+		i = len(p.doc.states)
+		p.doc.states = append(p.doc.states, state)
 	}
 	fmt.Fprintf(&p.content, "/G%d gs\n", i)
 }

@@ -61,7 +61,8 @@ func (p *Page) path(path draw.Path) {
 }
 
 func (p *Page) paint(paint draw.Paint) {
-	fill, stroke := paint.Fill, paint.Stroke
+	fill := paint.Fill
+	stroke := paint.Stroke
 	if fill.A > 0 && fill.A < 1 {
 		p.state("/ca %.2f", fill.A)
 	}
@@ -90,7 +91,8 @@ const (
 )
 
 func modeOf(paint draw.Paint) int {
-	fill, stroke := paint.Fill.A > 0, paint.Stroke.A > 0
+	fill := paint.Fill.A > 0
+	stroke := paint.Stroke.A > 0
 	switch {
 	case fill && stroke:
 		return filledAndStroked

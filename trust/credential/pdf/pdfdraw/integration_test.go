@@ -31,7 +31,9 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 	if err := png.Encode(&encoded, halves); err != nil {
 		t.Fatal(err)
 	}
-	red, yellow, cyan := draw.Color{R: 1, A: 1}, draw.Color{R: 1, G: 1, A: 1}, draw.Color{G: 1, B: 1, A: 1}
+	red := draw.Color{R: 1, A: 1}
+	yellow := draw.Color{R: 1, G: 1, A: 1}
+	cyan := draw.Color{G: 1, B: 1, A: 1}
 	d := New(nil)
 	d.AddPage(100, 40).Draw([]draw.Element{
 		&draw.Group{Clip: square(0, 0, 10), Elements: []draw.Element{fill(square(0, 0, 20), red)}},

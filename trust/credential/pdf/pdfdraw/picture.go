@@ -61,11 +61,13 @@ func (d *Document) addImage(m *draw.Image, b *budget.Budget) int {
 // planes returns three bytes of colour and one of opacity for each pixel, row by row.
 func planes(m image.Image, width, height int) (rgb, alpha []byte) {
 	row := image.NewNRGBA(image.Rect(0, 0, width, 1))
-	rgb, alpha = make([]byte, 0, 3*width*height), make([]byte, 0, width*height)
+	rgb = make([]byte, 0, 3*width*height)
+	alpha = make([]byte, 0, width*height)
 	for y := range height {
 		imagedraw.Draw(row, row.Rect, m, m.Bounds().Min.Add(image.Pt(0, y)), imagedraw.Src)
 		for pixel := range slices.Chunk(row.Pix, 4) {
-			rgb, alpha = append(rgb, pixel[:3]...), append(alpha, pixel[3])
+			rgb = append(rgb, pixel[:3]...)
+			alpha = append(alpha, pixel[3])
 		}
 	}
 	return rgb, alpha

@@ -30,7 +30,8 @@ type Signing struct {
 func (s Signing) Make(t ofdtest.T, signed []byte) []byte {
 	t.Helper()
 	if s.Value.Form == "" {
-		s.Value.Form, s.Value.Attributes = ofdtest.Message, true
+		s.Value.Form = ofdtest.Message
+		s.Value.Attributes = true
 	}
 	if s.Z {
 		z := s.Value.Signer.Certificate.SM2Key().Z()

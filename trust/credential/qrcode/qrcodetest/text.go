@@ -18,9 +18,11 @@ const alphabet = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ $%*+-./:"
 func Base45(data []byte) string {
 	var text strings.Builder
 	for i := 0; i < len(data); i += 2 {
-		value, digits := int(data[i]), 2
+		value := int(data[i])
+		digits := 2
 		if i+1 < len(data) {
-			value, digits = value<<8|int(data[i+1]), 3
+			value = value<<8 | int(data[i+1])
+			digits = 3
 		}
 		for range digits {
 			text.WriteByte(alphabet[value%45])

@@ -21,7 +21,8 @@ func VerifyBatch(checks []Check, outcomes []Outcome) {
 	for len(checks) > 0 {
 		n := min(len(checks), batchSize)
 		b.verify(generatorTable(), checks[:n], outcomes[:n])
-		checks, outcomes = checks[n:], outcomes[n:]
+		checks = checks[n:]
+		outcomes = outcomes[n:]
 	}
 }
 
@@ -44,7 +45,8 @@ type term struct {
 }
 
 func (b *batch) verify(g *Table, checks []Check, outcomes []Outcome) {
-	b.points, b.terms = b.points[:0], b.terms[:0]
+	b.points = b.points[:0]
+	b.terms = b.terms[:0]
 	for i := range checks {
 		c := &checks[i]
 		t := term{first: len(b.points)}
@@ -71,7 +73,8 @@ func (b *batch) verify(g *Table, checks []Check, outcomes []Outcome) {
 
 // level adds the points of each term in pairs and reports whether there was a pair.
 func (b *batch) level() bool {
-	b.dx, b.product = b.dx[:0], b.product[:0]
+	b.dx = b.dx[:0]
+	b.product = b.product[:0]
 	all := one
 	for i := range b.terms {
 		t := &b.terms[i]

@@ -58,7 +58,8 @@ func edges(m *big.Int) []*big.Int {
 	}
 	limbs := []uint64{0, 1, 1<<32 - 1, 1 << 32, 1<<63 - 1, 1 << 63, 1<<64 - 1<<32, 1<<64 - 1}
 	for i := range len(limbs) * len(limbs) {
-		a, b := limbs[i%len(limbs)], limbs[i/len(limbs)]
+		a := limbs[i%len(limbs)]
+		b := limbs[i/len(limbs)]
 		for _, w := range [][4]uint64{{a, b, a, b}, {a, a, b, b}, {a, b, b, b}, {b, b, b, a}} {
 			if n := integerOf(w); n.Cmp(m) < 0 {
 				all = append(all, n)
@@ -112,7 +113,8 @@ func TestConstants(t *testing.T) {
 // checkField compares all operations with math/big, using x and y as raw limbs.
 func checkField(t *testing.T, x, y *big.Int) {
 	t.Helper()
-	a, b := element(words(x)), element(words(y))
+	a := element(words(x))
+	b := element(words(y))
 	r := new(big.Int).ModInverse(montgomery, bigP)
 	product := func(x, y *big.Int) *big.Int {
 		p := new(big.Int).Mul(x, y)

@@ -58,7 +58,8 @@ func FuzzAgainstLibrary(f *testing.F) {
 }
 
 func fuzzCase(tb testing.TB, k *known, mode int, x, y []byte, z uint16) (e [32]byte, der []byte, valid bool) {
-	s, t := mod(new(big.Int).SetBytes(x), bigN), mod(new(big.Int).SetBytes(y), bigN)
+	s := mod(new(big.Int).SetBytes(x), bigN)
+	t := mod(new(big.Int).SetBytes(y), bigN)
 	inverse := new(big.Int).ModInverse(k.d, bigN)
 	switch mode {
 	case fuzzOpposite, fuzzEqual:

@@ -69,7 +69,8 @@ func pointAt(x *big.Int) bigPoint {
 func TestXAboveOrder(t *testing.T) {
 	neighbour := goodCheck(t)
 	var n outcomeCounts
-	s, u := number(sampleS), number(sampleR)
+	s := number(sampleS)
+	u := number(sampleR)
 	for _, base := range []*big.Int{big.NewInt(0), bigN, new(big.Int).Sub(new(big.Int).Sub(bigP, bigN), big.NewInt(30)), new(big.Int).Sub(bigP, big.NewInt(60))} {
 		found := 0
 		for d := int64(0); d < 60; d++ {

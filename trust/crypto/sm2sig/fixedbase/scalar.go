@@ -78,15 +78,19 @@ func digitCount(w int) int { return (256 + w - 1) / w }
 // It recodes k or −k, whichever is at most (n−1)/2 < 2^255. A digit above 2^(w−1) is reduced by 2^w and carries one. The last digit has
 // at most w−1 of the 255 bits, so it is at most 2^(w−1) after a carry and never carries itself.
 func recode(d *[maxDigits]int16, k *scalar, w int) {
-	v, sign := *k, int16(1)
+	v := *k
+	sign := int16(1)
 	if less((*[4]uint64)(&halfOrder), (*[4]uint64)(&v)) {
 		subtract(&v, &order, &v)
 		sign = -1
 	}
-	half, full, mask := int32(1)<<(w-1), int32(1)<<w, uint64(1)<<w-1
+	half := int32(1) << (w - 1)
+	full := int32(1) << w
+	mask := uint64(1)<<w - 1
 	carry := int32(0)
 	for i := range digitCount(w) {
-		limb, shift := i*w>>6, uint(i*w&63)
+		limb := i * w >> 6
+		shift := uint(i * w & 63)
 		bits := v[limb] >> shift
 		if shift+uint(w) > 64 && limb < 3 {
 			bits |= v[limb+1] << (64 - shift)

@@ -7,7 +7,8 @@ import (
 
 func checkScalar(t *testing.T, x, y *big.Int) {
 	t.Helper()
-	a, b := scalar(words(x)), scalar(words(y))
+	a := scalar(words(x))
+	b := scalar(words(y))
 	for _, c := range []struct {
 		name string
 		got  scalar

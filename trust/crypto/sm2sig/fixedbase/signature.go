@@ -31,7 +31,8 @@ func integer(in []byte) (x scalar, rest []byte, ok bool) {
 	if size < 1 || size > 33 || len(in) < 2+size {
 		return x, nil, false
 	}
-	value, rest := in[2:2+size], in[2+size:]
+	value := in[2 : 2+size]
+	rest = in[2+size:]
 	switch {
 	case value[0]&0x80 != 0: // negative
 		return x, nil, false

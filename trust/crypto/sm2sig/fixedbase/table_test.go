@@ -89,14 +89,17 @@ func TestAdd(t *testing.T) {
 	}
 	for i := range points {
 		for j := range points {
-			p, q := &points[i], &points[j]
+			p := &points[i]
+			q := &points[j]
 			var s xyzz
 			s.set(p)
 			if i%3 == 1 { // another representation of the same point: z = 2
-				four, eight := elementOf(big.NewInt(4)), elementOf(big.NewInt(8))
+				four := elementOf(big.NewInt(4))
+				eight := elementOf(big.NewInt(8))
 				mul(&s.x, &s.x, &four)
 				mul(&s.y, &s.y, &eight)
-				s.zz, s.zzz = four, eight
+				s.zz = four
+				s.zzz = eight
 			}
 			before := s
 			applies := i/2 != j/2

@@ -148,7 +148,8 @@ func TestZeroSignature(t *testing.T) {
 }
 
 func TestParse(t *testing.T) {
-	r, s := sampleR, sampleS
+	r := sampleR
+	s := sampleS
 	for _, c := range []struct {
 		name, der string
 		want      bool
@@ -218,7 +219,8 @@ func BenchmarkVerify(b *testing.B) {
 		checks[i] = Check{k.tables[0], digest(below(bigN)), Signature{scalar(words(below(bigN))), scalar(words(below(bigN)))}}
 	}
 	b.Run("library", func(b *testing.B) {
-		e, der := digest(number(sampleE)), derOf(number(sampleR), number(sampleS))
+		e := digest(number(sampleE))
+		der := derOf(number(sampleR), number(sampleS))
 		for b.Loop() {
 			k.library(b, e, der)
 		}

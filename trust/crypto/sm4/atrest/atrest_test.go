@@ -47,7 +47,8 @@ func TestRoundTrip(t *testing.T) {
 		sizes = append(sizes, n)
 	}
 	for _, n := range sizes {
-		plain, file := random(n), new(bytes.Buffer)
+		plain := random(n)
+		file := new(bytes.Buffer)
 		w := k.NewWriter(file, "p")
 		for part := range slices.Chunk(plain, 9001) {
 			must(w.Write(part))
@@ -69,7 +70,8 @@ func TestRoundTrip(t *testing.T) {
 }
 
 func TestTampering(t *testing.T) {
-	k, plain := newKeys(), random(2*chunkSize+5)
+	k := newKeys()
+	plain := random(2*chunkSize + 5)
 	small := k.Encrypt(plain[:100], "p")
 	for i := range small {
 		bad := bytes.Clone(small)
@@ -80,8 +82,13 @@ func TestTampering(t *testing.T) {
 			t.Fatalf("Scan accepts a change or a cut at byte %d", i)
 		}
 	}
-	file, other := k.Encrypt(plain, "p"), k.Encrypt(plain, "p")
-	const a, b, c = HeaderSize, HeaderSize + frameSize, HeaderSize + 2*frameSize
+	file := k.Encrypt(plain, "p")
+	other := k.Encrypt(plain, "p")
+	const (
+		a = HeaderSize
+		b = HeaderSize + frameSize
+		c = HeaderSize + 2*frameSize
+	)
 	changed := bytes.Clone(file[a : b-crcSize])
 	changed[9] ^= 1
 	forger := newKeys()
@@ -102,8 +109,10 @@ func TestTampering(t *testing.T) {
 }
 
 func TestKeys(t *testing.T) {
-	old, next := must(sm2sig.Generate(rand.Reader)), must(sm2sig.Generate(rand.Reader))
-	file, both := must(NewKeys(old)).Encrypt([]byte("x"), "p"), must(NewKeys(next, old))
+	old := must(sm2sig.Generate(rand.Reader))
+	next := must(sm2sig.Generate(rand.Reader))
+	file := must(NewKeys(old)).Encrypt([]byte("x"), "p")
+	both := must(NewKeys(next, old))
 	must(both.Decrypt(file, "p"))
 	must(must(NewKeys(next)).Decrypt(both.Encrypt(nil, "p"), "p"))
 	wantRefused(t, "other key", must(NewKeys(next)), file, ErrKey)
@@ -125,7 +134,8 @@ func TestKnownAnswer(t *testing.T) {
 }
 
 func TestJournal(t *testing.T) {
-	k, file := newKeys(), new(bytes.Buffer)
+	k := newKeys()
+	file := new(bytes.Buffer)
 	w := k.NewWriter(file, "p")
 	must(io.WriteString(w, "durable"))
 	must(0, w.WriteMarker())
@@ -146,7 +156,8 @@ func TestJournal(t *testing.T) {
 }
 
 func FuzzRead(f *testing.F) {
-	k, plain := &Keys{[]secret{{prefix: []byte(magic + "0123456789abcdef")}}}, []byte("the only content")
+	k := &Keys{[]secret{{prefix: []byte(magic + "0123456789abcdef")}}}
+	plain := []byte("the only content")
 	f.Add(k.Encrypt(plain, "p"))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		scanErr := Scan(bytes.NewReader(file))
@@ -163,7 +174,8 @@ func FuzzRead(f *testing.F) {
 }
 
 func BenchmarkWrite(b *testing.B) {
-	w, plain := newKeys().NewWriter(io.Discard, "p"), random(1<<20)
+	w := newKeys().NewWriter(io.Discard, "p")
+	plain := random(1 << 20)
 	b.SetBytes(1 << 20)
 	for b.Loop() {
 		must(w.Write(plain))

@@ -72,7 +72,8 @@ func (r *reader) Read(b []byte) (done int, _ error) {
 			r.plain, r.err = r.decrypt()
 		}
 		n := copy(b[done:], r.plain)
-		done, r.plain = done+n, r.plain[n:]
+		done = done + n
+		r.plain = r.plain[n:]
 	}
 	if done > 0 {
 		return done, nil
@@ -121,7 +122,8 @@ func (k *Keys) OpenJournal(data []byte, purpose string) ([]byte, error) {
 		frame := firstFrame(data[at:])
 		plain, err := key.open(frame, int64(at))
 		if err == nil {
-			all, at = append(all, plain...), at+len(frame)
+			all = append(all, plain...)
+			at = at + len(frame)
 			continue
 		}
 		for ; at+markerSize <= len(data); at++ {

@@ -60,7 +60,8 @@ func (t *table) ReadAt(b []byte, offset int64) (done int, err error) {
 	space := buffers.Get().(*buffer)
 	defer buffers.Put(space)
 	var loaded []byte
-	at, skip := FrameOf(offset), int(offset%chunkSize)
+	at := FrameOf(offset)
+	skip := int(offset % chunkSize)
 	for done < len(b) {
 		if len(loaded) == 0 {
 			frames := int64(skip+len(b)-done+chunkSize-1) / chunkSize
@@ -74,7 +75,9 @@ func (t *table) ReadAt(b []byte, offset int64) (done int, err error) {
 			return done, alteredAt(at)
 		}
 		done += copy(b[done:], plain[skip:])
-		loaded, at, skip = loaded[len(frame):], at+frameSize, 0
+		loaded = loaded[len(frame):]
+		at = at + frameSize
+		skip = 0
 	}
 	return done, nil
 }

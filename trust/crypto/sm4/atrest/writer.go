@@ -59,7 +59,8 @@ func (w *Writer) send() {
 	if w.err == nil && len(w.out) > 0 {
 		_, w.err = w.w.Write(w.out)
 	}
-	w.written, w.out = w.written+int64(len(w.out)), w.out[:0]
+	w.written = w.written + int64(len(w.out))
+	w.out = w.out[:0]
 }
 
 // Flush passes all data of a journal to the underlying writer.

@@ -50,7 +50,10 @@ func TestSizeIsNearTheBound(t *testing.T) {
 
 // Evenly spaced probes, one per possible value, measure the rate exactly.
 func TestFalseHitRate(t *testing.T) {
-	const n, probes = 8, 8 * FalseHitOneIn
+	const (
+		n      = 8
+		probes = 8 * FalseHitOneIn
+	)
 	set, _ := roundTrip(t, n)
 	const step = math.MaxUint64 / probes
 	hits := 0

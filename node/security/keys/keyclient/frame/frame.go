@@ -96,7 +96,8 @@ func Read(r io.Reader) (Frame, error) {
 	if _, err := io.ReadFull(r, header[:]); err != nil {
 		return Frame{}, err
 	}
-	key, data := binary.BigEndian.Uint32(header[1:]), binary.BigEndian.Uint32(header[5:])
+	key := binary.BigEndian.Uint32(header[1:])
+	data := binary.BigEndian.Uint32(header[5:])
 	if key > MaxKey || data > MaxData {
 		return Frame{}, ErrTooLarge
 	}

@@ -79,7 +79,9 @@ func (f font) fit(text string, room float64) (fitted font, width float64) {
 		width += f.advance(char)
 	}
 	if width -= f.spacing; width > room {
-		f.size, f.spacing, width = f.size*room/width, f.spacing*room/width, room
+		f.size = f.size * room / width
+		f.spacing = f.spacing * room / width
+		width = room
 	}
 	return f, width
 }
@@ -94,7 +96,8 @@ func (c *canvas) text(x, y float64, f font, room float64, text string) {
 	for _, char := range text {
 		steps = append(steps, number(f.advance(char)))
 	}
-	deltas, weight := "", 400
+	deltas := ""
+	weight := 400
 	if len(steps) > 1 {
 		deltas = ` DeltaX="` + strings.Join(steps[:len(steps)-1], " ") + `"`
 	}
@@ -125,7 +128,8 @@ func (c *canvas) files(metadata []string) ofdbuild.Files {
 	for i, text := range metadata {
 		safe[i] = escaped(text)
 	}
-	files, media := ofdbuild.Document(safe...), ""
+	files := ofdbuild.Document(safe...)
+	media := ""
 	write := func(name, root, format string, args ...any) {
 		files = files.With(name, fmt.Appendf(nil, `%s<ofd:%s xmlns:ofd="http://www.ofdspec.org/2016"%s</ofd:%[2]s>`, xml.Header, root, fmt.Sprintf(format, args...)))
 	}

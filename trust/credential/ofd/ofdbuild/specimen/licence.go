@@ -55,7 +55,8 @@ const (
 // The page shows 证照名称 as its title, 证照颁发机构 and 证照颁发日期 under the seal, and 证照标识 or ZZBS at its foot. It lists the first eight other
 // fields. The portrait depends on 持证主体 alone.
 func Document(metadata ...string) ofdbuild.Files {
-	c, placed := newCanvas(Width, Height), map[string]string{}
+	c := newCanvas(Width, Height)
+	placed := map[string]string{}
 	var rows [][]string
 	var holder string
 	for field := range slices.Chunk(metadata[:len(metadata)&^1], 2) {
@@ -91,7 +92,11 @@ func spelled(text string) string {
 
 // background tints the page and draws a rosette in its middle.
 func (c *canvas) background() {
-	const petals, steps, strands = 12, 96, 4
+	const (
+		petals  = 12
+		steps   = 96
+		strands = 4
+	)
 	c.path(pen{fill: paper}, rectangle(0, 0, Width, Height))
 	var rosette outline
 	for _, ring := range []struct{ radius, swing float64 }{{36, 6}, {25, 5}, {15, 5}} {
@@ -107,8 +112,15 @@ func (c *canvas) background() {
 
 // frame draws a band of interwoven waves between two lines, with a square in each corner.
 func (c *canvas) frame() {
-	const outer, band, strands = 5.0, 6.0, 3
-	const inner, middle = outer + band, outer + band/2
+	const (
+		outer   = 5.0
+		band    = 6.0
+		strands = 3
+	)
+	const (
+		inner  = outer + band
+		middle = outer + band/2
+	)
 	ring := func(margin float64) outline { return rectangle(margin, margin, Width-2*margin, Height-2*margin) }
 	c.path(pen{stroke: mint, width: band}, ring(middle))
 	var waves, squares, dots outline
@@ -116,7 +128,9 @@ func (c *canvas) frame() {
 	for i, from := range corners {
 		to := corners[(i+1)%len(corners)]
 		length := math.Hypot(to.x-from.x, to.y-from.y)
-		dx, dy, periods := (to.x-from.x)/length, (to.y-from.y)/length, math.Round(length/11)
+		dx := (to.x - from.x) / length
+		dy := (to.y - from.y) / length
+		periods := math.Round(length / 11)
 		for strand := range strands {
 			waves += curve(4*int(periods), func(t float64) point {
 				offset := 0.4 * band * math.Sin(2*math.Pi*(periods*t+float64(strand)/strands))
@@ -140,7 +154,12 @@ func (c *canvas) heading(title string) {
 }
 
 func (c *canvas) rows(fields [][]string) {
-	const left, values, right, top = 24, 52, 134, 53
+	const (
+		left   = 24
+		values = 52
+		right  = 134
+		top    = 53
+	)
 	step := min(12, 70/float64(max(1, len(fields)-1)))
 	var rules outline
 	for i, field := range fields {

@@ -49,7 +49,9 @@ func curve(segments int, at func(t float64) point) outline {
 	const near = 1e-5
 	step := 1 / float64(segments)
 	control := func(t, direction float64) point { // a third of a step along the tangent
-		p, q, reach := at(t), at(t+near), direction*step/3/near
+		p := at(t)
+		q := at(t + near)
+		reach := direction * step / 3 / near
 		return point{p.x + (q.x-p.x)*reach, p.y + (q.y-p.y)*reach}
 	}
 	var o strings.Builder

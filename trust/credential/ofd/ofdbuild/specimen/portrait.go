@@ -16,7 +16,8 @@ type shape func(x, y float64) float64
 
 func ellipse(cx, cy, rx, ry float64) shape {
 	return func(x, y float64) float64 {
-		u, v := (x-cx)/rx, (y-cy)/ry
+		u := (x - cx) / rx
+		v := (y - cy) / ry
 		return (math.Sqrt(u*u+v*v) - 1) * min(rx, ry)
 	}
 }
@@ -51,9 +52,14 @@ type layer struct {
 
 // layers returns a person who does not exist, drawn as a cartoon. The seed chooses the hair and the jacket.
 func layers(seed uint32) []layer {
-	const hair, skin, shade = 0x2a2226, 0xf3cfb0, 0xe0b08e
+	const (
+		hair  = 0x2a2226
+		skin  = 0xf3cfb0
+		shade = 0xe0b08e
+	)
 	jacket := []int{0x2c3e5c, 0x3d4148, 0x5c3440}[seed/2%3]
-	body, face := ellipse(0, 4.2, 1.5, 1.3), ellipse(0, 1.76, 0.68, 0.88)
+	body := ellipse(0, 4.2, 1.5, 1.3)
+	face := ellipse(0, 1.76, 0.68, 0.88)
 	back := ellipse(0, 1.38, 0.79, 0.8)
 	if seed%2 == 0 {
 		back = ellipse(0, 1.85, 0.93, 1.27).without(ellipse(0, 3.7, 3, 1))
@@ -83,7 +89,8 @@ func portrait(name string) []byte {
 	picture := image.NewRGBA(image.Rect(0, 0, 3*pixelsPerUnit, 4*pixelsPerUnit))
 	person := layers(crc32.ChecksumIEEE([]byte(name)))
 	for i := range len(picture.Pix) / 4 {
-		x, y := float64(i%picture.Rect.Dx())/pixelsPerUnit-1.5, float64(i/picture.Rect.Dx())/pixelsPerUnit
+		x := float64(i%picture.Rect.Dx())/pixelsPerUnit - 1.5
+		y := float64(i/picture.Rect.Dx()) / pixelsPerUnit
 		rgb := [3]float64{0x9d, 0xc0, 0xe4}
 		for _, l := range person {
 			cover := min(1, 0.5-l.shape(x, y)/(l.blur+1.0/pixelsPerUnit))

@@ -9,8 +9,14 @@ import (
 // Seal returns the picture of a round red seal, with the owner's name around a star and 样本专用章 below it. The picture is itself an
 // OFD file, as on electronic invoices, so its text needs no font of ours.
 func Seal(owner string) (ofdbuild.Picture, error) {
-	const side, baseline, arc = 40, 13.2, 3.9 // the name takes at most arc radians
-	c, centre := newCanvas(side, side), point{side / 2, side / 2}
+	// the name takes at most arc radians
+	const (
+		side     = 40
+		baseline = 13.2
+		arc      = 3.9
+	)
+	c := newCanvas(side, side)
+	centre := point{side / 2, side / 2}
 	c.path(pen{stroke: red, width: 1.1}, curve(12, func(t float64) point { return polar(centre, 19.2, 2*math.Pi*t) }))
 	c.path(pen{fill: red}, star(centre, 5, 6.2, 2.37))
 	name := []rune(owner)
