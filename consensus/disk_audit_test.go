@@ -29,7 +29,14 @@ func audited(t *testing.T, n int) *cluster {
 	p := c.world.Provinces[own]
 	m := c.leader()
 	for number := range uint64(ownBatches) {
-		_, err := m.AppendBatch(t.Context(), p.Batch(number+1, consensustest.Revoked(fmt.Sprint(number)), consensustest.Revoked(fmt.Sprint("b", number))))
+		_, err := m.AppendBatch(
+			t.Context(),
+			p.Batch(
+				number+1,
+				consensustest.Revoked(fmt.Sprint(number)),
+				consensustest.Revoked(fmt.Sprint("b", number)),
+			),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -88,7 +95,8 @@ func TestAuditAcrossEpochs(t *testing.T) {
 		passes := m.watcher.auditor.Passes()
 		time.Sleep(5 * time.Minute)
 		if err := m.core.Supervisor().Failure(); err != nil || m.watcher.auditor.Passes() < passes+3 {
-			t.Errorf("after %d more passes the node stopped for %v, want 3 and no stop", m.watcher.auditor.Passes()-passes, err)
+			t.Errorf("after %d more passes the node stopped for %v, want 3 and no stop",
+				m.watcher.auditor.Passes()-passes, err)
 		}
 	})
 }
@@ -101,12 +109,36 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		at   int // byte from the end; it is flipped. 0: the key is deleted
 		want string
 	}{
-		"a batch's signature": {func(*cluster, *node) []byte { return store.PartKey(own, 3, 0) }, 5, "leaf 3 of the log of 310000: the signature of key"},
-		"a batch's content":   {func(*cluster, *node) []byte { return store.PartKey(own, 3, 0) }, 120, "leaf 3 of the log of 310000"},
-		"a foreign batch":     {func(*cluster, *node) []byte { return store.PartKey(consensustest.Foreign, 0, 0) }, 5, "leaf 0 of the log of 330000"},
-		"a subtree's root":    {func(*cluster, *node) []byte { return store.NodeKey(own, 3, 1) }, 7, "root 1 of level 3 of the log of 310000: it is stored as"},
-		"a larger one's":      {func(*cluster, *node) []byte { return store.NodeKey(own, 4, 0) }, 32, "root 0 of level 4 of the log of 310000"},
-		"leaf metadata":       {func(*cluster, *node) []byte { return store.LeafMetadataKey(own, 2) }, 3, "leaf 2 of the log of 310000"},
+		"a batch's signature": {
+			func(*cluster, *node) []byte { return store.PartKey(own, 3, 0) },
+			5,
+			"leaf 3 of the log of 310000: the signature of key",
+		},
+		"a batch's content": {
+			func(*cluster, *node) []byte { return store.PartKey(own, 3, 0) },
+			120,
+			"leaf 3 of the log of 310000",
+		},
+		"a foreign batch": {
+			func(*cluster, *node) []byte { return store.PartKey(consensustest.Foreign, 0, 0) },
+			5,
+			"leaf 0 of the log of 330000",
+		},
+		"a subtree's root": {
+			func(*cluster, *node) []byte { return store.NodeKey(own, 3, 1) },
+			7,
+			"root 1 of level 3 of the log of 310000: it is stored as",
+		},
+		"a larger one's": {
+			func(*cluster, *node) []byte { return store.NodeKey(own, 4, 0) },
+			32,
+			"root 0 of level 4 of the log of 310000",
+		},
+		"leaf metadata": {
+			func(*cluster, *node) []byte { return store.LeafMetadataKey(own, 2) },
+			3,
+			"leaf 2 of the log of 310000",
+		},
 		"an event": {func(*cluster, *node) []byte {
 			return store.EventKey(own, uint8(statuslog.KindCredential), subject, consensustest.Police, 1, 0)
 		}, 0, "leaf 1 of the log of 310000: event 0"},
@@ -117,8 +149,16 @@ func TestAuditNoticesAChangedByte(t *testing.T) {
 		"the trust list in force": {func(c *cluster, m *node) []byte {
 			return store.ListKey(own, m.View().Provinces[own].List.Digest)
 		}, 40, "trust list"},
-		"what was found out about a trust list": {func(*cluster, *node) []byte { return store.FactsKey(own) }, 1, "the findings of trust list"},
-		"a foreign head":                        {func(*cluster, *node) []byte { return store.HeadKey(consensustest.Foreign) }, 40, "head"},
+		"what was found out about a trust list": {
+			func(*cluster, *node) []byte { return store.FactsKey(own) },
+			1,
+			"the findings of trust list",
+		},
+		"a foreign head": {
+			func(*cluster, *node) []byte { return store.HeadKey(consensustest.Foreign) },
+			40,
+			"head",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -179,11 +179,16 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 		if !errors.Is(err, ErrWrongDir) && (!errors.As(err, &stopped) || stopped.Code != ExitState) {
 			t.Errorf("Open(%s %s) = %v, want exit code %d, or ErrWrongDir", path, what, err, ExitState)
 		}
-		if !strings.Contains(err.Error(), "data") || (!strings.Contains(err.Error(), "new id") && !strings.Contains(err.Error(), "another directory") && !strings.Contains(err.Error(), "empty directory") &&
-			!strings.Contains(err.Error(), "version of hutong") && !strings.Contains(err.Error(), "a newer release")) {
+		if !strings.Contains(err.Error(), "data") ||
+			(!strings.Contains(err.Error(), "new id") &&
+				!strings.Contains(err.Error(), "another directory") &&
+				!strings.Contains(err.Error(), "empty directory") &&
+				!strings.Contains(err.Error(), "version of hutong") &&
+				!strings.Contains(err.Error(), "a newer release")) {
 			t.Errorf("Open(%s %s) = %v, want the place and the remedy", path, what, err)
 		}
-		time.Sleep(10 * time.Second) // a pending timer keeps the refused database in memory, and thousands of them fill gigabytes
+		// a pending timer keeps the refused database in memory, and thousands of them fill gigabytes
+		time.Sleep(10 * time.Second)
 		return "refused"
 	}
 	m.Registry = r
@@ -203,13 +208,15 @@ func (c *cluster) damaged(left *stoppedNode, path, what string, content []byte) 
 	switch {
 	case exit.Load() != 0:
 		if exit.Load() != ExitState || !strings.Contains(r.core.Supervisor().Failure().Error(), "state") {
-			t.Errorf("with %s %s the process ended with code %d for %v, want %d", path, what, exit.Load(), r.core.Supervisor().Failure(), ExitState)
+			t.Errorf("with %s %s the process ended with code %d for %v, want %d",
+				path, what, exit.Load(), r.core.Supervisor().Failure(), ExitState)
 		}
 		return "stopped" // the block is only read after the start; see TestDamagedBlock in package store
 	case err != nil:
 		t.Errorf("with %s %s reading gave %v, and the process did not end", path, what, err)
 	case digest.String() != left.digest:
-		t.Errorf("with %s %s the state is %s at %d, want %s at %d or a refusal", path, what, digest, m.View().Applied, left.digest, left.applied)
+		t.Errorf("with %s %s the state is %s at %d, want %s at %d or a refusal",
+			path, what, digest, m.View().Applied, left.digest, left.applied)
 	}
 	return "unaffected"
 }

@@ -15,7 +15,13 @@ import (
 // A directory keeps its identity across a restart and rejects other nodes.
 func TestDirectoryKeepsItsIdentity(t *testing.T) {
 	disk := vfs.NewMem()
-	want := datadir.Identity{Cluster: trust.Digest{1}, Province: "310000", Pin: trust.Digest{2}, Node: "n1", Founding: true}
+	want := datadir.Identity{
+		Cluster:  trust.Digest{1},
+		Province: "310000",
+		Pin:      trust.Digest{2},
+		Node:     "n1",
+		Founding: true,
+	}
 	if _, err := datadir.Load(disk, "data", want); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Load(nothing) = %v, want fs.ErrNotExist", err)
 	}
@@ -30,7 +36,10 @@ func TestDirectoryKeepsItsIdentity(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	for name, open := range map[string]func(vfs.FS, string, datadir.Identity) (*datadir.Dir, error){"Claim": datadir.Claim, "Load": datadir.Load} {
+	for name, open := range map[string]func(vfs.FS, string, datadir.Identity) (*datadir.Dir, error){
+		"Claim": datadir.Claim,
+		"Load":  datadir.Load,
+	} {
 		again, err := open(disk, "data", want)
 		if err != nil {
 			t.Fatalf("%s(the same node) = %v", name, err)

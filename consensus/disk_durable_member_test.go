@@ -62,7 +62,13 @@ func (f *frail) fail(kind string, fault consensustest.Fault) {
 // A write to one member's Raft log or vote fails under load, with or without effect. The member exits, the others continue, and after a
 // restart all have the same state.
 func TestRaftLogOfAMemberFails(t *testing.T) {
-	for _, kind := range []string{"store logs", "truncate log", "set CurrentTerm", "set LastVoteTerm", "set LastVoteCand"} {
+	for _, kind := range []string{
+		"store logs",
+		"truncate log",
+		"set CurrentTerm",
+		"set LastVoteTerm",
+		"set LastVoteCand",
+	} {
 		for _, fault := range []consensustest.Fault{consensustest.Failed, consensustest.FailedButDone} {
 			for _, leading := range []bool{true, false} {
 				if leading && strings.HasPrefix(kind, "set ") {

@@ -81,7 +81,10 @@ func (l *diskRun) remains(percents ...int) *remains {
 	defer l.mu.Unlock()
 	r := &remains{logs: copyLogs(l.logs), acked: l.acked, heads: slices.Clone(l.heads)}
 	for _, percent := range percents {
-		r.fs = append(r.fs, l.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(1, 1))}))
+		r.fs = append(r.fs, l.fs.CrashClone(vfs.CrashCloneCfg{
+			UnsyncedDataPercent: percent,
+			RNG:                 rand.New(rand.NewPCG(1, 1)),
+		}))
 	}
 	return r
 }
@@ -220,7 +223,8 @@ func (rem *remains) checkOpened(t *testing.T, what string, l *diskRun, r *Regist
 		size = p.Log.Size
 	}
 	if size < rem.acked || size > rem.acked+1 {
-		t.Fatalf("%s: the log has %d leaves, want the %d that were acknowledged, and perhaps one more", what, size, rem.acked)
+		t.Fatalf("%s: the log has %d leaves, want the %d that were acknowledged, and perhaps one more",
+			what, size, rem.acked)
 	}
 	if n := len(rem.heads); n > 0 && (p == nil || p.Head == nil || p.Head.Sequence < rem.heads[n-1].Sequence) {
 		t.Fatalf("%s: head %d was shown and is not held", what, rem.heads[n-1].Sequence)

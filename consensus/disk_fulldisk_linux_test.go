@@ -115,7 +115,8 @@ func fillDisk(dir string) {
 		die(err)
 	}
 	ctx := context.Background()
-	for err = r.AcceptNational(ctx, w.Raws()); errors.Is(err, ErrNoLeader); err = r.AcceptNational(ctx, w.Raws()) { // the parent ends this in time
+	// the parent ends this in time
+	for err = r.AcceptNational(ctx, w.Raws()); errors.Is(err, ErrNoLeader); err = r.AcceptNational(ctx, w.Raws()) {
 	}
 	if err != nil {
 		die(err)

@@ -20,7 +20,11 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/list"
 )
 
-var keep = flag.Bool("keep", false, "make the kept logs of consensus/state anew, after a deliberate change of what commands do")
+var keep = flag.Bool(
+	"keep",
+	false,
+	"make the kept logs of consensus/state anew, after a deliberate change of what commands do",
+)
 
 // edges are texts and addresses near the edge of what is allowed, on which toolchains and their settings disagreed, or may.
 var edges = map[string]func(*list.List){
@@ -59,7 +63,11 @@ func TestKeepLogs(t *testing.T) {
 		t.Repeat(d.actions())
 		all = append(all, consensustest.KeptLog{Name: "random", Entries: decided(t, d.log)})
 	})
-	err := os.WriteFile(filepath.FromSlash("state/testdata/logs.gz"), consensustest.Must(consensustest.WriteLogs(all)), 0o644)
+	err := os.WriteFile(
+		filepath.FromSlash("state/testdata/logs.gz"),
+		consensustest.Must(consensustest.WriteLogs(all)),
+		0o644,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +100,11 @@ func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.K
 	nationalList := w.Chain[0]
 	return keptLog(t, name,
 		&state.AcceptNational{Now: now, Pin: nationalList.Digest, Raws: w.Raws()},
-		&state.PublishList{Now: now, Basis: state.Basis{National: nationalList.Digest}, Raw: consensustest.Must(envelope.Marshal())},
+		&state.PublishList{
+			Now:   now,
+			Basis: state.Basis{National: nationalList.Digest},
+			Raw:   consensustest.Must(envelope.Marshal()),
+		},
 	)
 }
 
@@ -100,8 +112,16 @@ func edgeLog(t *testing.T, name string, change func(*list.List)) consensustest.K
 func settingsLog(t *testing.T) consensustest.KeptLog {
 	var bodies []any
 	for i, number := range []uint64{2, 1, 1, 3} {
-		d := state.SettingsDocument{Signer: trust.Digest{byte(i / 2)}, Number: number, Digest: trust.Digest{byte(i)}, Raw: []byte("{}")}
-		bodies = append(bodies, &state.PutSettings{Document: d, Removals: []state.Removal{{Entry: "a", At: trust.Time(9 - i)}}})
+		d := state.SettingsDocument{
+			Signer: trust.Digest{byte(i / 2)},
+			Number: number,
+			Digest: trust.Digest{byte(i)},
+			Raw:    []byte("{}"),
+		}
+		bodies = append(bodies, &state.PutSettings{
+			Document: d,
+			Removals: []state.Removal{{Entry: "a", At: trust.Time(9 - i)}},
+		})
 	}
 	return keptLog(t, "province settings", append(bodies, &state.PutSettings{Removals: []state.Removal{{}}})...)
 }

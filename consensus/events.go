@@ -47,7 +47,8 @@ func (r *Registry) AppendOnce(ctx context.Context, authority, key string, events
 	case strings.ContainsFunc(key, func(c rune) bool { return c <= ' ' || c > '~' }):
 		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key: want only visible ASCII characters")
 	case len(key) > MaxKeyBytes:
-		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key: %d bytes, want at most %d", len(key), MaxKeyBytes)
+		return Receipt{}, trust.Refuse(trust.Malformed, "idempotency key: %d bytes, want at most %d",
+			len(key), MaxKeyBytes)
 	case len(events) == 0:
 		return Receipt{}, trust.Refuse(trust.Malformed, "no events")
 	}
@@ -60,7 +61,12 @@ func (r *Registry) AppendOnce(ctx context.Context, authority, key string, events
 
 // AppendAs is AppendEvents on the condition that number, which is not 0, is the authority's next batch number. Otherwise it returns a
 // *NumberError. So a writer that decided on an older log changes nothing, and a repeated call never logs the events twice.
-func (r *Registry) AppendAs(ctx context.Context, authority string, number uint64, events []statuslog.Event) (Receipt, error) {
+func (r *Registry) AppendAs(
+	ctx context.Context,
+	authority string,
+	number uint64,
+	events []statuslog.Event,
+) (Receipt, error) {
 	reply, err := r.submit(ctx, leader.Events{Authority: authority, Events: events, Number: number})
 	if err != nil {
 		return Receipt{}, fmt.Errorf("appending %d events of %s: %w", len(events), authority, err)

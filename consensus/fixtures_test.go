@@ -49,7 +49,12 @@ func growOwn(c *cluster, before func(*node)) {
 // unpublishedBackup returns a backup of a copy of c that has accepted a batch after its last head.
 func unpublishedBackup(c *cluster, batch []byte) []byte {
 	c.t.Helper()
-	mute := c.restored(1, backupOf(c.t, c.published()), repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys = nil })
+	mute := c.restored(
+		1,
+		backupOf(c.t, c.published()),
+		repair.RestoreOptions{NoOtherProvince: true},
+		func(cfg *Config) { cfg.HeadKeys = nil },
+	)
 	defer mute.stop(mute.nodes[0])
 	mute.awaitRecovery()
 	if _, err := mute.leader().AppendBatch(c.t.Context(), batch); err != nil {

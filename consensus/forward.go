@@ -160,7 +160,11 @@ func send(ctx context.Context, link transport.Link, to string, row *request, q a
 		return state.Reply{}, err
 	}
 	token, _ := ctx.Value(accessKey{}).(string)
-	a, err := transport.Ask[response](ctx, link, to, callForward, envelope{Number: row.number, Body: body, Access: token})
+	a, err := transport.Ask[response](ctx, link, to, callForward, envelope{
+		Number: row.number,
+		Body:   body,
+		Access: token,
+	})
 	switch _, refused := trust.AsRefusal(err); {
 	case refused:
 	case errors.Is(err, transport.ErrNotReached):

@@ -76,7 +76,11 @@ func startWatcher(r *Registry) *watcher {
 	if cfg.AuditRate >= 0 {
 		supervisor.Go(func() error {
 			if err := w.auditor.Run(supervisor.UntilClosed()); err != nil {
-				return &StopError{Code: ExitState, Err: fmt.Errorf("the state does not verify: %w", err), Remedy: remedyState}
+				return &StopError{
+					Code:   ExitState,
+					Err:    fmt.Errorf("the state does not verify: %w", err),
+					Remedy: remedyState,
+				}
 			}
 			return nil
 		})

@@ -23,7 +23,8 @@ func TestReturningMemberGetsEntriesAtOnce(t *testing.T) {
 			c.join(absent)
 			time.Sleep(2 * absent.cfg.HeartbeatTimeout)
 			if got := absent.View().Provinces[own].Log.Size; got != number {
-				t.Errorf("two heartbeat timeouts after an absence of %s, the log has %d leaves, want %d", away, got, number)
+				t.Errorf("two heartbeat timeouts after an absence of %s, the log has %d leaves, want %d",
+					away, got, number)
 			}
 			c.settle()
 		}

@@ -42,7 +42,14 @@ type tcpCluster struct {
 func newTCPCluster(t *testing.T, ids ...string) *tcpCluster {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
-	w := &tcpCluster{t: t, ctx: ctx, world: consensustest.New(), configs: map[string]Config{}, runningNodes: runningNodes{nodes: registriesByID{}}, ended: map[string]chan error{}}
+	w := &tcpCluster{
+		t:            t,
+		ctx:          ctx,
+		world:        consensustest.New(),
+		configs:      map[string]Config{},
+		runningNodes: runningNodes{nodes: registriesByID{}},
+		ended:        map[string]chan error{},
+	}
 	var members []Member
 	for _, id := range ids {
 		members = append(members, Member{ID: id, Address: freeports.Address()})
@@ -128,7 +135,9 @@ func (w *tcpCluster) until(what string, done func() bool) {
 // begin publishes the first lists.
 func (w *tcpCluster) begin() {
 	w.t.Helper()
-	w.until("the national list is accepted", func() bool { return w.leader().AcceptNational(w.ctx, w.world.Raws()) == nil })
+	w.until("the national list is accepted", func() bool {
+		return w.leader().AcceptNational(w.ctx, w.world.Raws()) == nil
+	})
 	list := w.world.Provinces[own].NextList(nil).Raw
 	w.until("the trust list is published", func() bool { return w.leader().PublishList(w.ctx, list) == nil })
 }
@@ -176,7 +185,8 @@ func (w *tcpCluster) wantApart(id, why string) {
 
 func (w *tcpCluster) wipe(id string) {
 	w.t.Helper()
-	w.until("the directory is gone", func() bool { return os.RemoveAll(w.configs[id].Dir) == nil }) // a last test write may come in between
+	// a last test write may come in between
+	w.until("the directory is gone", func() bool { return os.RemoveAll(w.configs[id].Dir) == nil })
 }
 
 // No node participates before all founders have met. An absent founder could not distinguish the original directories from later ones.
@@ -448,7 +458,9 @@ func TestNewerNodeIsRejected(t *testing.T) {
 	conn.SetDeadline(time.Now().Add(time.Minute))
 
 	nonce := [16]byte{7}
-	hello := []any{2, 2, cfg.ClusterID(), "n2", cfg.Address("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce}
+	hello := []any{
+		2, 2, cfg.ClusterID(), "n2", cfg.Address("n2"), state.Incarnation{9}, [16]byte{8}, true, false, nonce,
+	}
 	var reply [5]any
 	err := cmp.Or(sendFrame(conn, hello), readFrame(conn, &reply))
 	if err != nil || !bytes.Equal(reply[3].([]byte), nonce[:]) {
@@ -458,7 +470,10 @@ func TestNewerNodeIsRejected(t *testing.T) {
 	if err := cmp.Or(sendFrame(conn, reply[4:]), readFrame(conn, &got)); err != nil {
 		t.Fatal(err)
 	}
-	want := (handshakeResult{Answer: 2, Text: `"n2" uses cluster protocol 2, n1 uses 1: install the same version of hutong on all nodes`})
+	want := (handshakeResult{
+		Answer: 2,
+		Text:   `"n2" uses cluster protocol 2, n1 uses 1: install the same version of hutong on all nodes`,
+	})
 	if got != want {
 		t.Errorf("result = %+v, want %+v", got, want)
 	}

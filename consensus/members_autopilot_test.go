@@ -122,7 +122,9 @@ func TestAutopilotWatches(t *testing.T) {
 		if err := old.Cluster().TransferLeader(t.Context(), ""); err != nil {
 			t.Fatal(err)
 		}
-		c.eventually("another leader watches", func() bool { return c.leader() != old && c.leader().cluster.AutopilotState() != nil })
+		c.eventually("another leader watches", func() bool {
+			return c.leader() != old && c.leader().cluster.AutopilotState() != nil
+		})
 		c.eventually("the old one does not", func() bool { return old.cluster.AutopilotState() == nil })
 	})
 }

@@ -116,7 +116,9 @@ func TestOneMemberStopsNoNode(t *testing.T) {
 		w.begin()
 		l.answer.Store(&handshakeResult{Answer: says, Text: "you must go"})
 		for _, id := range []string{"n1", "n2"} {
-			w.until(id+" was told to go", func() bool { return strings.Contains(w.nodes[id].Health().Against, "n3 says: you must go") })
+			w.until(id+" was told to go", func() bool {
+				return strings.Contains(w.nodes[id].Health().Against, "n3 says: you must go")
+			})
 		}
 		w.append(1, consensustest.Revoked("a"))
 		w.stop("n2")

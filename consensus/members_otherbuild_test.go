@@ -32,7 +32,9 @@ func TestNewerDataDirectoryIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Open(cfg)
-	if !errors.Is(err, ErrWrongDir) || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), newerFormat) {
+	if !errors.Is(err, ErrWrongDir) ||
+		strings.Contains(err.Error(), "\n") ||
+		!strings.Contains(err.Error(), newerFormat) {
 		t.Errorf("Open(format 2) = %v, want ErrWrongDir and a remedy on one line", err)
 	}
 	if files := consensustest.Must(os.ReadDir(cfg.Dir)); len(files) != 1 {

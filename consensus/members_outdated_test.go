@@ -40,7 +40,10 @@ func TestOutdatedNodeWaits(t *testing.T) {
 		}
 		age := old.View().NationalAge(consensustest.Start)
 		if newer.View().UnreadFormat() != 0 || old.core.Supervisor().Failure() != nil {
-			t.Errorf("unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs", newer.View().UnreadFormat(), age, old.core.Supervisor().Failure())
+			t.Errorf(
+				"unread format %d on a newer node, the old one says %v and stopped for %v; want 0 and a node that runs",
+				newer.View().UnreadFormat(), age, old.core.Supervisor().Failure(),
+			)
 		}
 		c.stop(old)
 		reads["n3"] = next

@@ -16,7 +16,11 @@ import (
 // An isolated node reports each unreachable member with its address and the error.
 func TestUnreachableMembersAreNamed(t *testing.T) {
 	cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))
-	cfg.Members = []Member{{ID: "n1", Address: freeports.Address()}, {ID: "n2", Address: freeports.Address()}, {ID: "n3", Address: freeports.Address()}}
+	cfg.Members = []Member{
+		{ID: "n1", Address: freeports.Address()},
+		{ID: "n2", Address: freeports.Address()},
+		{ID: "n3", Address: freeports.Address()},
+	}
 	cfg.NodeID = "n1"
 	cfg.Bind = cfg.Members[0].Address
 	r, err := Open(cfg)
@@ -36,7 +40,10 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 		silent := r.peers.Unreached()
 		named = len(silent) == 2
 		for i, m := range cfg.Members[1:] {
-			named = named && strings.HasPrefix(silent[i].Text, m.ID+" at "+m.Address+": ") && strings.Contains(silent[i].Text, "refused") && silent[i].Remedy == members.RemedyDown
+			named = named &&
+				strings.HasPrefix(silent[i].Text, m.ID+" at "+m.Address+": ") &&
+				strings.Contains(silent[i].Text, "refused") &&
+				silent[i].Remedy == members.RemedyDown
 		}
 	}
 	if missing := r.Missing(t.Context()); len(missing) != 2 || missing[0].ID != "n2" || missing[1].ID != "n3" {
@@ -46,7 +53,11 @@ func TestUnreachableMembersAreNamed(t *testing.T) {
 
 // While founders wait for an absent one, only that one is reported as missing.
 func TestRunningNodeIsNotMissing(t *testing.T) {
-	members := []Member{{ID: "n1", Address: freeports.Address()}, {ID: "n2", Address: freeports.Address()}, {ID: "n3", Address: freeports.Address()}}
+	members := []Member{
+		{ID: "n1", Address: freeports.Address()},
+		{ID: "n2", Address: freeports.Address()},
+		{ID: "n3", Address: freeports.Address()},
+	}
 	var nodes []*Registry
 	for _, m := range members[:2] {
 		cfg := onDisk(t, consensustest.New(), filepath.Join(t.TempDir(), "node"))

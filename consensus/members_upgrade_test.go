@@ -96,7 +96,10 @@ func TestUpgradeInterruptedForAWeek(t *testing.T) {
 		if !errors.Is(err, state.ErrNewer) {
 			t.Errorf("Restore() by an old build = %v, want %v", err, state.ErrNewer)
 		}
-		err = errors.Join(old.FS.MkdirAll(old.Dir, 0o700), store.WriteFile(old.FS, old.Dir, "identity.json", []byte(`{"clusterVersion":999,"unknown":1}`)))
+		err = errors.Join(
+			old.FS.MkdirAll(old.Dir, 0o700),
+			store.WriteFile(old.FS, old.Dir, "identity.json", []byte(`{"clusterVersion":999,"unknown":1}`)),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}

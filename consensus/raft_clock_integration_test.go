@@ -45,12 +45,15 @@ func TestClockInDoubtSignsNothing(t *testing.T) {
 			before := sequence()
 			time.Sleep(2 * time.Minute)
 			if got := sequence() > before; got != test.signs {
-				t.Errorf("clock off by %s (known %v): heads were signed: %v, want %v", test.behind, test.known, got, test.signs)
+				t.Errorf("clock off by %s (known %v): heads were signed: %v, want %v",
+					test.behind, test.known, got, test.signs)
 			}
 			if doubt := m.Health().Clock; (doubt == "") != test.signs {
 				t.Errorf("clock off by %s (known %v): Health().Clock = %q", test.behind, test.known, doubt)
 			}
-			_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("o" + test.behind.String() + "x")})
+			_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
+				consensustest.Revoked("o" + test.behind.String() + "x"),
+			})
 			want := trust.RefusalCode("")
 			if (test.signs && err != nil) || (!test.signs && codeOf(err) != trust.NotReady) {
 				t.Errorf("clock off by %s: AppendEvents() = %v, want %q", test.behind, err, want)
@@ -81,7 +84,10 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 				led := c.leader()
 				all[led.cfg.NodeID].jump(off)
 				follower := c.follower() // its clock must be right, because a node rejects future times
-				_, err := follower.AppendBatch(t.Context(), c.world.Provinces[own].Batch(2, consensustest.Revoked("after the jump")))
+				_, err := follower.AppendBatch(
+					t.Context(),
+					c.world.Provinces[own].Batch(2, consensustest.Revoked("after the jump")),
+				)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -92,7 +98,8 @@ func TestLeaderWithAWrongClock(t *testing.T) {
 				for _, m := range c.nodes {
 					newest := m.View().Newest
 					if newest > trust.TimeOf(time.Now()) || newest < trust.TimeOf(time.Now().Add(-time.Minute)) {
-						t.Errorf("%s holds %s as the latest time, now is %s", m.cfg.NodeID, newest, trust.TimeOf(time.Now()))
+						t.Errorf("%s holds %s as the latest time, now is %s",
+							m.cfg.NodeID, newest, trust.TimeOf(time.Now()))
 					}
 				}
 			})

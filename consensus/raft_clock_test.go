@@ -115,7 +115,8 @@ func TestTimeOfAClockThatWasMoved(t *testing.T) {
 			}
 		}
 		if after := m.View(); after.Applied != before.Applied || after.Newest != before.Newest {
-			t.Errorf("then entry %d says %s, want still entry %d with %s", after.Applied, after.Newest, before.Applied, before.Newest)
+			t.Errorf("then entry %d says %s, want still entry %d with %s",
+				after.Applied, after.Newest, before.Applied, before.Newest)
 		}
 	})
 }
@@ -154,7 +155,8 @@ func TestFollowerWithAWrongClock(t *testing.T) {
 			time.Sleep(after)
 			for _, n := range c.nodes {
 				if want := n == wrong; n.ClockInDoubt() != want || (n.Health().Clock != "") != want {
-					t.Errorf("%s: %s has ClockInDoubt() = %v (%q), want %v", when, n.id, n.ClockInDoubt(), n.Health().Clock, want)
+					t.Errorf("%s: %s has ClockInDoubt() = %v (%q), want %v",
+						when, n.id, n.ClockInDoubt(), n.Health().Clock, want)
 				}
 			}
 		}

@@ -37,11 +37,15 @@ func TestCrashWhileInstalling(t *testing.T) {
 			m := c.follower()
 			c.settle()
 			c.disconnect(m)
-			if err := m.core.Store().Sync(); err != nil { // or the old state would be the empty one until the log is replayed
+			// or the old state would be the empty one until the log is replayed
+			if err := m.core.Store().Sync(); err != nil {
 				t.Fatal(err)
 			}
 			for number := range uint64(30) {
-				_, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+				_, err := c.leader().AppendBatch(
+					t.Context(),
+					c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number))),
+				)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -28,7 +28,9 @@ func TestInstalling(t *testing.T) {
 		want := m.digest(t)
 		files := len(must(t, m.fs.List, "data/state"))
 		create := func() raft.SnapshotSink {
-			s, err := m.core.Snapshots().Create(1, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil)
+			s, err := m.core.Snapshots().Create(
+				1, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil,
+			)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -64,8 +66,13 @@ func TestInstalling(t *testing.T) {
 		}
 		synctest.Wait() // the header is read
 		now := m.Health().Installing
-		if now == nil || now.Phase != "receiving" || now.Received != uint64(len(archive)/2) || now.Expected != uint64(len(archive)) || now.Entry != meta.Index {
-			t.Errorf("Installing() half way = %+v, want %d of %d bytes up to entry %d", now, len(archive)/2, len(archive), meta.Index)
+		if now == nil ||
+			now.Phase != "receiving" ||
+			now.Received != uint64(len(archive)/2) ||
+			now.Expected != uint64(len(archive)) ||
+			now.Entry != meta.Index {
+			t.Errorf("Installing() half way = %+v, want %d of %d bytes up to entry %d",
+				now, len(archive)/2, len(archive), meta.Index)
 		}
 		if _, err := s.Write(archive[len(archive)/2:]); err != nil {
 			t.Fatal(err)

@@ -105,7 +105,11 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 		}
 
 		if path.handler != nil {
-			from := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(successor.id), Addr: []byte(successor.address())}
+			from := raft.RPCHeader{
+				ProtocolVersion: raft.ProtocolVersionMax,
+				ID:              []byte(successor.id),
+				Addr:            []byte(successor.address()),
+			}
 			path.handler(raft.RPC{
 				Command:  &raft.AppendEntriesRequest{RPCHeader: from, Term: successor.core.Raft().CurrentTerm()},
 				RespChan: make(chan raft.RPCResponse, 1),
@@ -113,7 +117,10 @@ func TestRaft695HeartbeatDuringAWrite(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		write := &state.AppendBatches{Now: now(), Batches: [][]byte{c.world.Provinces[own].Batch(1, consensustest.Revoked("under way"))}}
+		write := &state.AppendBatches{
+			Now:     now(),
+			Batches: [][]byte{c.world.Provinces[own].Batch(1, consensustest.Revoked("under way"))},
+		}
 		if _, err := paused.leader.Proposer.Propose(ctx, write); err == nil {
 			t.Fatal("Propose() at a deposed leader = nil, want an error")
 		}

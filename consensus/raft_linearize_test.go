@@ -79,7 +79,12 @@ type lateResponses struct {
 	gate *atomic.Pointer[chan struct{}]
 }
 
-func (l lateResponses) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (l lateResponses) AppendEntries(
+	id raft.ServerID,
+	to raft.ServerAddress,
+	q *raft.AppendEntriesRequest,
+	r *raft.AppendEntriesResponse,
+) error {
 	err := l.InmemTransport.AppendEntries(id, to, q, r)
 	if gate := l.gate.Load(); gate != nil {
 		<-*gate
@@ -91,7 +96,9 @@ func (l lateResponses) AppendEntries(id raft.ServerID, to raft.ServerAddress, q 
 func TestLinearizeCountsNoEarlierResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var gate atomic.Pointer[chan struct{}]
-		c := startCluster(t, 3, func(cfg *Config) { cfg.Transport = lateResponses{cfg.Transport.(*raft.InmemTransport), &gate} })
+		c := startCluster(t, 3, func(cfg *Config) {
+			cfg.Transport = lateResponses{cfg.Transport.(*raft.InmemTransport), &gate}
+		})
 		c.begin()
 		old := c.leader()
 		if err := old.Linearize(t.Context()); err != nil {

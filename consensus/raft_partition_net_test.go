@@ -142,7 +142,8 @@ func (l *workload) end() {
 		l.w.c.t.Error(s)
 	}
 	if l.acked.Load() < 10 || l.reads.Load() < 100 || l.none.Load() == 0 {
-		l.w.c.t.Errorf("%d batches were acknowledged, %d readings given and %d refused: too few to show anything", l.acked.Load(), l.reads.Load(), l.none.Load())
+		l.w.c.t.Errorf("%d batches were acknowledged, %d readings given and %d refused: too few to show anything",
+			l.acked.Load(), l.reads.Load(), l.none.Load())
 	}
 }
 
@@ -185,7 +186,11 @@ func (l *workload) read(m *node) {
 				l.none.Add(1)
 			} else if size := sizeOf(r); size < low {
 				l.mu.Lock()
-				l.stale = append(l.stale, fmt.Sprintf("%s shows %d batches after Linearize(), %d had been acknowledged before", id, size, low))
+				l.stale = append(
+					l.stale,
+					fmt.Sprintf("%s shows %d batches after Linearize(), %d had been acknowledged before",
+						id, size, low),
+				)
 				l.mu.Unlock()
 			} else {
 				l.reads.Add(1)

@@ -17,7 +17,13 @@ import (
 // slowSnapshots is a transport on which a snapshot needs 10 s.
 type slowSnapshots struct{ *raft.InmemTransport }
 
-func (s slowSnapshots) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, q *raft.InstallSnapshotRequest, r *raft.InstallSnapshotResponse, data io.Reader) error {
+func (s slowSnapshots) InstallSnapshot(
+	id raft.ServerID,
+	to raft.ServerAddress,
+	q *raft.InstallSnapshotRequest,
+	r *raft.InstallSnapshotResponse,
+	data io.Reader,
+) error {
 	time.Sleep(10 * time.Second)
 	return s.InmemTransport.InstallSnapshot(id, to, q, r, data)
 }
@@ -42,7 +48,8 @@ func TestSnapshotUnderLoad(t *testing.T) {
 		c.begin()
 		time.Sleep(time.Minute) // the lists exceed the limit, so a follower may need a snapshot already
 		c.settle()
-		time.Sleep(2 * time.Minute) // until its pin has expired, the leader would keep the entries that the next snapshot is to replace
+		// until its pin has expired, the leader would keep the entries that the next snapshot is to replace
+		time.Sleep(2 * time.Minute)
 		c.settle()
 		behind := c.follower()
 		largest := 0
@@ -61,7 +68,8 @@ func TestSnapshotUnderLoad(t *testing.T) {
 		}
 		n, _ := behind.core.Snapshots().Stats()
 		if n-earlier != 1 || behind.View().Provinces[own].Log.Size != 200 || largest < 2*limit {
-			t.Errorf("%d snapshots, %d leaves, a log of up to %d bytes, want 1, 200, at least %d", n-earlier, behind.View().Provinces[own].Log.Size, largest, 2*limit)
+			t.Errorf("%d snapshots, %d leaves, a log of up to %d bytes, want 1, 200, at least %d",
+				n-earlier, behind.View().Provinces[own].Log.Size, largest, 2*limit)
 		}
 		for _, m := range c.nodes {
 			if n := m.logBytes(); n > limit || n < limit/2 {

@@ -40,7 +40,13 @@ type linePort struct {
 
 // open returns the transport of a node, and ends the one that it had.
 func (l *lines) open(at string) raft.Transport {
-	p := &linePort{lines: l, address: raft.ServerAddress(at), up: make(chan struct{}, 1), arrived: make(chan net.Conn), closed: make(chan struct{})}
+	p := &linePort{
+		lines:   l,
+		address: raft.ServerAddress(at),
+		up:      make(chan struct{}, 1),
+		arrived: make(chan net.Conn),
+		closed:  make(chan struct{}),
+	}
 	l.mu.Lock()
 	l.ports[p.address] = p
 	l.mu.Unlock()
@@ -171,7 +177,10 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 			size    = 1 << 20
 		)
 		for range entries {
-			_, err := leader.leader.Proposer.Propose(t.Context(), &state.Piece{Count: 2, Data: bytes.Repeat([]byte{7}, size)})
+			_, err := leader.leader.Proposer.Propose(t.Context(), &state.Piece{
+				Count: 2,
+				Data:  bytes.Repeat([]byte{7}, size),
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -186,7 +195,8 @@ func TestNodeCatchesUpOverASlowLink(t *testing.T) {
 		took := time.Since(start)
 		line := time.Duration(entries*size) * time.Second / (10_000_000 / 8)
 		if took > 2*line {
-			t.Errorf("catching up with %d MiB over 10 Mbit/s took %s, want at most %s, twice what the line needs", entries*size>>20, took, 2*line)
+			t.Errorf("catching up with %d MiB over 10 Mbit/s took %s, want at most %s, twice what the line needs",
+				entries*size>>20, took, 2*line)
 		}
 		if now := leader.core.Raft().CurrentTerm(); now != term {
 			t.Errorf("the term went from %d to %d meanwhile, want one leader", term, now)

@@ -134,7 +134,13 @@ func (r *Registry) WriteBackup(w io.Writer, records *backup.Records) (backup.Lab
 	if err := r.core.Supervisor().Usable(); err != nil {
 		return backup.Label{}, err
 	}
-	return backup.Write(w, r.core.Store(), backup.Label{Province: r.cfg.Own, Pin: r.cfg.Pin, Node: r.cfg.NodeID, Made: r.cfg.Now()}, records, r.cfg.Logger)
+	return backup.Write(
+		w,
+		r.core.Store(),
+		backup.Label{Province: r.cfg.Own, Pin: r.cfg.Pin, Node: r.cfg.NodeID, Made: r.cfg.Now()},
+		records,
+		r.cfg.Logger,
+	)
 }
 
 // Cluster returns the interface that lists and changes the members.

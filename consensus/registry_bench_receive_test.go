@@ -57,8 +57,17 @@ func BenchmarkReceive(b *testing.B) {
 				for i := range events {
 					e = append(e, consensustest.Revoked(fmt.Sprintf("%d %d", number, i)))
 				}
-				batch := statuslog.Batch{Province: own, Authority: authorityOf(int(number % 8)), Number: number/8 + 1, Time: consensustest.Start, Events: e}
-				all[number%8] = append(all[number%8], consensustest.Must(batch.Sign(consensustest.Key(writerKey(int(number%8))))))
+				batch := statuslog.Batch{
+					Province:  own,
+					Authority: authorityOf(int(number % 8)),
+					Number:    number/8 + 1,
+					Time:      consensustest.Start,
+					Events:    e,
+				}
+				all[number%8] = append(
+					all[number%8],
+					consensustest.Must(batch.Sign(consensustest.Key(writerKey(int(number%8))))),
+				)
 			}
 			b.StartTimer()
 			var group errgroup.Group
@@ -95,7 +104,13 @@ func BenchmarkReceive(b *testing.B) {
 			b.StartTimer()
 			const run = 100 // leaves, as many as the federation delivers at a time
 			for from := 0; from < len(p.Leaves); from += run {
-				piece := registry.Update{Province: foreign, Head: u.Head, List: u.List, From: uint64(from), Leaves: p.Leaves[from:min(from+run, len(p.Leaves))]}
+				piece := registry.Update{
+					Province: foreign,
+					Head:     u.Head,
+					List:     u.List,
+					From:     uint64(from),
+					Leaves:   p.Leaves[from:min(from+run, len(p.Leaves))],
+				}
 				if err := r.StageLeaves(ctx, piece); err != nil {
 					b.Fatal(err)
 				}

@@ -20,7 +20,13 @@ import (
 func BenchmarkSingles(b *testing.B) {
 	b.Run("authorities", func(b *testing.B) {
 		singles(b, func(ctx context.Context, m *Registry, w, n int) error {
-			batch := statuslog.Batch{Province: own, Authority: authorityOf(w), Number: uint64(n + 1), Time: consensustest.Start, Events: []statuslog.Event{consensustest.Revoked(fmt.Sprint(w, n))}}
+			batch := statuslog.Batch{
+				Province:  own,
+				Authority: authorityOf(w),
+				Number:    uint64(n + 1),
+				Time:      consensustest.Start,
+				Events:    []statuslog.Event{consensustest.Revoked(fmt.Sprint(w, n))},
+			}
 			signed, err := batch.Sign(consensustest.Key(writerKey(w)))
 			if err != nil {
 				return err
@@ -31,7 +37,9 @@ func BenchmarkSingles(b *testing.B) {
 	})
 	b.Run("operator", func(b *testing.B) {
 		singles(b, func(ctx context.Context, m *Registry, w, n int) error {
-			_, err := m.AppendEvents(ctx, consensustest.Labour, []statuslog.Event{consensustest.Revoked(fmt.Sprint(w, n))})
+			_, err := m.AppendEvents(ctx, consensustest.Labour, []statuslog.Event{
+				consensustest.Revoked(fmt.Sprint(w, n)),
+			})
 			return err
 		})
 	})

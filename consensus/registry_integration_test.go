@@ -30,13 +30,19 @@ func TestCrashReplaysToTheSameState(t *testing.T) {
 				var clone *vfs.MemFS
 				var logs *raft.InmemStore
 				for number := uint64(1); number <= 40; number++ {
-					_, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint(number))))
+					_, err := c.leader().AppendBatch(
+						t.Context(),
+						c.world.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint(number))),
+					)
 					if err != nil {
 						t.Fatal(err)
 					}
 					if number == stop {
 						synctest.Wait() // so that state and log are those of one moment
-						clone = m.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(stop, uint64(percent)))})
+						clone = m.fs.CrashClone(vfs.CrashCloneCfg{
+							UnsyncedDataPercent: percent,
+							RNG:                 rand.New(rand.NewPCG(stop, uint64(percent))),
+						})
 						logs = copyLogs(m.logs)
 						c.disconnect(m)
 						c.stop(m)

@@ -67,7 +67,10 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("%s = %v, %v, want %v", name, got, ok, want)
 		}
 	}
-	for _, name := range []string{"raft_term", "raft_commit_index", "raft_applied_index", "raft_log_file_bytes", "state_disk_bytes", "disk_free_bytes", "anchors " + string(own)} {
+	for _, name := range []string{
+		"raft_term", "raft_commit_index", "raft_applied_index", "raft_log_file_bytes", "state_disk_bytes",
+		"disk_free_bytes", "anchors " + string(own),
+	} {
 		if values["hutong_"+name] <= 0 {
 			t.Errorf("hutong_%s = %v, want more than 0", name, values["hutong_"+name])
 		}
@@ -98,8 +101,11 @@ func checkMetricsPage(t *testing.T) {
 	if len(named) < 20 {
 		t.Fatalf("found %d metrics in metrics.go: the test looks for the wrong thing", len(named))
 	}
-	elsewhere := regexp.MustCompile(`^hutong_(federation_.*|relay_.*|mirrors?_.*|clock_offset_seconds|subject_keys_missing|runs_out_timestamp_seconds|use_records_.*|services_.*|objections|change_warnings|known_key.*|verdicts_total|` +
-		`verdict_seconds|auditlog_.*|key_server_.*|sharing_.*|http_.*|publication_seconds|statuses_in_doubt|crl_.*|backup_due_timestamp_seconds|disk_size_bytes)$`) // of the federation and of the node
+	elsewhere := regexp.MustCompile(
+		`^hutong_(federation_.*|relay_.*|mirrors?_.*|clock_offset_seconds|subject_keys_missing|runs_out_timestamp_seconds|use_records_.*|services_.*|objections|change_warnings|known_key.*|verdicts_total|` +
+			// of the federation and of the node
+			`verdict_seconds|auditlog_.*|key_server_.*|sharing_.*|http_.*|publication_seconds|statuses_in_doubt|crl_.*|backup_due_timestamp_seconds|disk_size_bytes)$`,
+	)
 	for _, m := range regexp.MustCompile("`(hutong_[a-z0-9_]+)`").FindAllStringSubmatch(string(page), -1) {
 		if !elsewhere.MatchString(m[1]) && !slices.Contains(named, m[1]) {
 			t.Errorf("docs/reference/metrics.md lists %s, which metrics.go does not have", m[1])

@@ -286,11 +286,21 @@ func TestStateBehindTheLogIsRefused(t *testing.T) {
 // Commands have exactly one encoding.
 func FuzzCommand(f *testing.F) {
 	for _, body := range []any{
-		&state.PrepareHead{Now: 1}, &state.AppendBatches{Now: 2, Batches: [][]byte{{1}}},
-		&state.AcceptNational{Raws: [][]byte{{1}, nil}}, &state.StageLeaves{Province: foreign, Unverified: []uint64{1}},
-		&state.PublishList{Raw: []byte("x")}, &state.SignHead{Raw: []byte("y")}, &state.AcceptUpdate{}, &state.RecordEquivocation{},
-		&state.AddToken{Now: 1}, &state.Enroll{Member: state.Member{ID: "n4"}}, &state.Retire{ID: "n4"}, &state.Relocate{ID: "n4"}, &state.RaiseVersion{To: 1},
-		&state.OpenProposal{Officer: state.Officer{Name: "a"}}, &state.DecideProposal{},
+		&state.PrepareHead{Now: 1},
+		&state.AppendBatches{Now: 2, Batches: [][]byte{{1}}},
+		&state.AcceptNational{Raws: [][]byte{{1}, nil}},
+		&state.StageLeaves{Province: foreign, Unverified: []uint64{1}},
+		&state.PublishList{Raw: []byte("x")},
+		&state.SignHead{Raw: []byte("y")},
+		&state.AcceptUpdate{},
+		&state.RecordEquivocation{},
+		&state.AddToken{Now: 1},
+		&state.Enroll{Member: state.Member{ID: "n4"}},
+		&state.Retire{ID: "n4"},
+		&state.Relocate{ID: "n4"},
+		&state.RaiseVersion{To: 1},
+		&state.OpenProposal{Officer: state.Officer{Name: "a"}},
+		&state.DecideProposal{},
 		&state.RecordHeartbeat{Now: 1},
 	} {
 		f.Add(consensustest.Must(state.Encode(body)))

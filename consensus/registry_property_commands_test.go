@@ -100,7 +100,10 @@ func (d *driver) nextList(t *rapid.T, p *consensustest.Province, size uint64) *l
 			until := size
 			last.Until = &until
 		case change == "second key" && len(police.StatusKeys) == 1:
-			police.StatusKeys = append(police.StatusKeys, list.StatusKey{Key: consensustest.Key(string(p.Code) + " second").Public(), From: size})
+			police.StatusKeys = append(police.StatusKeys, list.StatusKey{
+				Key:  consensustest.Key(string(p.Code) + " second").Public(),
+				From: size,
+			})
 		}
 	})
 }
@@ -151,7 +154,10 @@ func (d *driver) publishList(t *rapid.T) {
 func (d *driver) someBatch(t *rapid.T, p *consensustest.Province, last map[string]uint64) []byte {
 	b := statuslog.Batch{Province: p.Code, Authority: consensustest.Police, Time: consensustest.Start}
 	key := p.StatusKey()
-	switch rapid.SampledFrom([]string{"police", "police", "police", "police", "police", "second", "operator", "operator", "operator", "operator", "stranger"}).Draw(t, "signer") {
+	switch rapid.SampledFrom([]string{
+		"police", "police", "police", "police", "police", "second", "operator", "operator", "operator",
+		"operator", "stranger",
+	}).Draw(t, "signer") {
 	case "second":
 		key = consensustest.Key(string(p.Code) + " second")
 	case "operator":

@@ -28,7 +28,10 @@ func (d *driver) foreignGrows(t *rapid.T) {
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "leaves") {
 		d.foreignNumber++
-		p.Append(d.tick(t, 0), d.someBatch(t, p, map[string]uint64{consensustest.Police: d.foreignNumber, consensustest.Labour: d.foreignNumber}))
+		p.Append(d.tick(t, 0), d.someBatch(t, p, map[string]uint64{
+			consensustest.Police: d.foreignNumber,
+			consensustest.Labour: d.foreignNumber,
+		}))
 	}
 	p.NextHead(d.tick(t, 1), nil)
 }
@@ -65,13 +68,22 @@ func (d *driver) acceptUpdate(t *rapid.T) {
 	q := d.view().Provinces[foreign]
 	h := p.Heads[len(p.Heads)-1]
 	l := pinned(p, h)
-	c := &state.AcceptUpdate{Now: d.tick(t, 0), Basis: d.basis(foreign), Province: foreign, Head: h.Raw, List: l.Raw, From: rapid.Uint64Range(0, min(q.Log.Size, h.Log.Size)).Draw(t, "from")}
+	c := &state.AcceptUpdate{
+		Now:      d.tick(t, 0),
+		Basis:    d.basis(foreign),
+		Province: foreign,
+		Head:     h.Raw,
+		List:     l.Raw,
+		From:     rapid.Uint64Range(0, min(q.Log.Size, h.Log.Size)).Draw(t, "from"),
+	}
 	want := applied
 	entry, _ := d.view().National.Province(foreign)
 	if q.Equivocation != nil || h.Epoch != entry.Epoch {
 		want = refused
 	}
-	kind := rapid.SampledFrom([]string{"whole", "whole", "whole", "old", "fewer leaves", "gap", "basis", "another list", "fork"}).Draw(t, "update")
+	kind := rapid.SampledFrom([]string{
+		"whole", "whole", "whole", "old", "fewer leaves", "gap", "basis", "another list", "fork",
+	}).Draw(t, "update")
 	switch kind {
 	case "old":
 		h = p.Heads[rapid.IntRange(0, len(p.Heads)-1).Draw(t, "which")]
@@ -177,7 +189,9 @@ func (d *driver) stageLeaves(t *rapid.T) {
 	reply := d.propose(c, want)
 	if after := d.view().Provinces[foreign]; after.Log != before.Log {
 		t.Fatalf("staging changed the log of %s from %v to %v", foreign, before.Log, after.Log)
-	} else if end := c.From + uint64(len(c.Leaves)); reply.Outcome == state.Applied && len(c.Leaves) > 0 && after.Staged.Size < end {
+	} else if end := c.From + uint64(len(c.Leaves)); reply.Outcome == state.Applied &&
+		len(c.Leaves) > 0 &&
+		after.Staged.Size < end {
 		t.Fatalf("leaves up to %d were staged, and %d are", end, after.Staged.Size)
 	}
 }
@@ -214,16 +228,30 @@ func (d *driver) unsettle(t *rapid.T) {
 	p := d.world.Provinces[own]
 	q := v.Provinces[own]
 	entry, _ := v.National.Province(own)
-	if v.Recovering != nil || q.List == nil || q.List.Epoch != entry.Epoch || d.diverged() || rapid.IntRange(0, 2).Draw(t, "really") != 0 {
+	if v.Recovering != nil ||
+		q.List == nil ||
+		q.List.Epoch != entry.Epoch ||
+		d.diverged() ||
+		rapid.IntRange(0, 2).Draw(t, "really") != 0 {
 		problem := fmt.Sprint("problem ", rapid.IntRange(0, 2).Draw(t, "problem"))
-		d.propose(&state.StartRecovery{Now: d.tick(t, 0), Problem: problem, Stuck: rapid.IntRange(0, 9).Draw(t, "stuck") == 0}, applied)
+		d.propose(&state.StartRecovery{
+			Now:     d.tick(t, 0),
+			Problem: problem,
+			Stuck:   rapid.IntRange(0, 9).Draw(t, "stuck") == 0,
+		}, applied)
 		return
 	}
 	published := national.LogState{}
 	if entry.LogState != nil {
 		published = *entry.LogState
 	}
-	h := head.Head{Version: 1, Province: own, Epoch: entry.Epoch, TrustList: head.ListRef{Number: q.List.Number, Digest: q.List.Digest}, NationalList: head.NationalRef{Sequence: v.National.Sequence, Digest: v.National.Digest}}
+	h := head.Head{
+		Version:      1,
+		Province:     own,
+		Epoch:        entry.Epoch,
+		TrustList:    head.ListRef{Number: q.List.Number, Digest: q.List.Digest},
+		NationalList: head.NationalRef{Sequence: v.National.Sequence, Digest: v.National.Digest},
+	}
 	if q.Head != nil {
 		h.Issued = q.Head.Issued
 		if q.Head.Epoch == entry.Epoch {
@@ -235,7 +263,10 @@ func (d *driver) unsettle(t *rapid.T) {
 	leaves := append([][]byte(nil), d.now_.leaves[own][:published.Size]...)
 	at := max(d.tick(t, 2), h.Issued)
 	f := consensustest.Must(fold(d.known, &q.List.Evaluated().List, leaves))
-	leaves = append(leaves, statuslog.Leaf{Position: q.Log.End, Recorded: at, Signed: d.someBatch(t, p, f.last)}.Marshal())
+	leaves = append(
+		leaves,
+		statuslog.Leaf{Position: q.Log.End, Recorded: at, Signed: d.someBatch(t, p, f.last)}.Marshal(),
+	)
 	h.Issued = at
 	h.Log = national.LogState{Size: uint64(len(leaves)), Root: rootOf(leaves)}
 	lost := consensustest.Must(head.Read(consensustest.Must(h.Sign(p.HeadKey()))))
@@ -260,7 +291,8 @@ func (d *driver) takeBack(t *rapid.T) {
 	d.propose(&state.StartRecovery{Now: d.tick(t, 0), Problem: "asking"}, applied)
 	l := consensustest.Must(list.Read(d.lostList))
 	want := applied
-	if d.lost.Epoch != entry.Epoch || (q.Head != nil && q.Head.Epoch == d.lost.Epoch && q.Head.Sequence > d.lost.Sequence) {
+	if d.lost.Epoch != entry.Epoch ||
+		(q.Head != nil && q.Head.Epoch == d.lost.Epoch && q.Head.Sequence > d.lost.Sequence) {
 		want = refused
 	}
 	d.propose(&state.AcceptUpdate{
@@ -289,7 +321,8 @@ func (d *driver) settleCluster(t *rapid.T) {
 		entry, _ := v.National.Province(own)
 		if d.lost != nil {
 			c.HighestHeads = append(c.HighestHeads, d.lost.Raw)
-			if d.lost.Epoch == entry.Epoch && (q.Head == nil || q.Head.Epoch != d.lost.Epoch || q.Head.Sequence < d.lost.Sequence) {
+			if d.lost.Epoch == entry.Epoch &&
+				(q.Head == nil || q.Head.Epoch != d.lost.Epoch || q.Head.Sequence < d.lost.Sequence) {
 				want = refused
 			}
 		}

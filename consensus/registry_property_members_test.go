@@ -42,7 +42,12 @@ func (d *driver) forgetTokens(now trust.Time) {
 func (d *driver) enroll(t *rapid.T) {
 	c := &state.Enroll{Now: d.tick(t, 0), Token: trust.Digest{byte(rapid.IntRange(1, 5).Draw(t, "token"))}}
 	n := rapid.IntRange(1, 8).Draw(t, "member")
-	c.Member = state.Member{ID: fmt.Sprint("n", n), Address: fmt.Sprint("a", n), Peer: fmt.Sprint("p", n), P2P: fmt.Sprint("m", n)}
+	c.Member = state.Member{
+		ID:      fmt.Sprint("n", n),
+		Address: fmt.Sprint("a", n),
+		Peer:    fmt.Sprint("p", n),
+		P2P:     fmt.Sprint("m", n),
+	}
 	if rapid.IntRange(0, 4).Draw(t, "address") == 0 {
 		c.Member.Address = fmt.Sprint("a", rapid.IntRange(1, 8).Draw(t, "of another"))
 	}
@@ -54,13 +59,19 @@ func (d *driver) enroll(t *rapid.T) {
 			d.tokens[c.Token] = &tokenModel{expires: c.Now + 10}
 		}
 		n += len(d.members)
-		c.Member = state.Member{ID: fmt.Sprint("n", n), Address: fmt.Sprint("a", n), Peer: fmt.Sprint("p", n), P2P: fmt.Sprint("m", n)}
+		c.Member = state.Member{
+			ID:      fmt.Sprint("n", n),
+			Address: fmt.Sprint("a", n),
+			Peer:    fmt.Sprint("p", n),
+			P2P:     fmt.Sprint("m", n),
+		}
 	}
 	m := d.tokens[c.Token]
 	_, known := d.members[c.Member.ID]
 	clash := false
 	for _, o := range d.members {
-		clash = clash || (!o.Removed && (o.Address == c.Member.Address || o.Peer == c.Member.Peer || o.P2P == c.Member.P2P))
+		clash = clash ||
+			(!o.Removed && (o.Address == c.Member.Address || o.Peer == c.Member.Peer || o.P2P == c.Member.P2P))
 	}
 	want := applied
 	switch {

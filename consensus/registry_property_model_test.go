@@ -88,13 +88,17 @@ func checkStep(t *rapid.T, before, after belief) {
 func checkNoRollback(t *rapid.T, p, q *registry.Province) {
 	if l := p.List; l != nil {
 		m := q.List
-		if m == nil || m.Epoch < l.Epoch || (m.Epoch == l.Epoch && (m.Number < l.Number || (m.Number == l.Number && m.Digest != l.Digest))) {
+		if m == nil ||
+			m.Epoch < l.Epoch ||
+			(m.Epoch == l.Epoch && (m.Number < l.Number || (m.Number == l.Number && m.Digest != l.Digest))) {
 			t.Fatalf("the trust list of %s fell from (%d, %d)", p.Code, l.Epoch, l.Number)
 		}
 	}
 	if h := p.Head; h != nil {
 		g := q.Head
-		if g == nil || g.Epoch < h.Epoch || (g.Epoch == h.Epoch && (g.Sequence < h.Sequence || (g.Sequence == h.Sequence && g.Digest != h.Digest))) {
+		if g == nil ||
+			g.Epoch < h.Epoch ||
+			(g.Epoch == h.Epoch && (g.Sequence < h.Sequence || (g.Sequence == h.Sequence && g.Digest != h.Digest))) {
 			t.Fatalf("the head of %s fell from (%d, %d)", p.Code, h.Epoch, h.Sequence)
 		}
 	}
@@ -143,7 +147,12 @@ type folded struct {
 }
 
 func fold(known signatures, l *list.List, leaves [][]byte) (f folded, err error) {
-	f = folded{last: map[string]uint64{}, position: map[trust.Digest]uint64{}, events: map[trust.Subject][]string{}, subjects: map[trust.Subject]statuslog.Kind{}}
+	f = folded{
+		last:     map[string]uint64{},
+		position: map[trust.Digest]uint64{},
+		events:   map[trust.Subject][]string{},
+		subjects: map[trust.Subject]statuslog.Kind{},
+	}
 	for _, raw := range leaves {
 		leaf, err := statuslog.ReadLeaf(raw)
 		if err != nil {
@@ -167,7 +176,10 @@ func fold(known signatures, l *list.List, leaves [][]byte) (f folded, err error)
 		for n, e := range s.Events {
 			f.subjects[e.Subject] = e.Kind
 			if counts {
-				f.events[e.Subject] = append(f.events[e.Subject], fmt.Sprint(position, n, s.Authority, s.Number, leaf.Recorded, e.Status, e.Effective))
+				f.events[e.Subject] = append(
+					f.events[e.Subject],
+					fmt.Sprint(position, n, s.Authority, s.Number, leaf.Recorded, e.Status, e.Effective),
+				)
 			}
 		}
 	}
@@ -181,7 +193,8 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 	for i, raw := range leaves {
 		leaf, err := statuslog.ReadLeaf(raw)
 		if err != nil || leaf.Position < end || leaf.Position >= p.Log.End {
-			t.Fatalf("leaf %d of %s says position %d, want %d to below %d; %v", i, p.Code, leaf.Position, end, p.Log.End, err)
+			t.Fatalf("leaf %d of %s says position %d, want %d to below %d; %v",
+				i, p.Code, leaf.Position, end, p.Log.End, err)
 		}
 		end = leaf.Position + 1
 		if leaf.Recorded < recorded {
@@ -190,7 +203,8 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 		recorded = leaf.Recorded
 		if h := p.Head; h != nil && h.Epoch == p.Entry.Epoch {
 			if pinned := uint64(i) < h.Log.Size; (pinned && recorded > h.Issued) || (!pinned && recorded < h.Issued) {
-				t.Fatalf("leaf %d of %s was recorded %s, its head %d over %d leaves issued %s", i, p.Code, recorded, h.Sequence, h.Log.Size, h.Issued)
+				t.Fatalf("leaf %d of %s was recorded %s, its head %d over %d leaves issued %s",
+					i, p.Code, recorded, h.Sequence, h.Log.Size, h.Issued)
 			}
 		}
 	}
@@ -198,7 +212,10 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 		t.Fatalf("the leaves of %s have the root %s, the log says %s", p.Code, got.Short(), p.Log.Root.Short())
 	}
 	h := p.Head
-	if h != nil && h.Epoch == p.Entry.Epoch && h.Log.Size <= uint64(len(leaves)) && rootOf(leaves[:h.Log.Size]) != h.Log.Root {
+	if h != nil &&
+		h.Epoch == p.Entry.Epoch &&
+		h.Log.Size <= uint64(len(leaves)) &&
+		rootOf(leaves[:h.Log.Size]) != h.Log.Root {
 		t.Fatalf("head %d of %s does not pin the log that is held", h.Sequence, p.Code)
 	}
 	var l *list.List
@@ -227,7 +244,10 @@ func checkLog(t *rapid.T, known signatures, r *bareReplica, p *registry.Province
 			if e.Void { // it does not count
 				continue
 			}
-			got = append(got, fmt.Sprint(e.Ref.Position, e.Ref.Index, e.Authority, e.Number, e.Recorded, e.Status, e.Effective))
+			got = append(
+				got,
+				fmt.Sprint(e.Ref.Position, e.Ref.Index, e.Authority, e.Number, e.Recorded, e.Status, e.Effective),
+			)
 		}
 		if err != nil || fmt.Sprint(got) != fmt.Sprint(f.events[subject]) {
 			t.Fatalf("Events(%s, %s) = %v, %v, want %v", p.Code, subject, got, err, f.events[subject])
@@ -265,7 +285,10 @@ func agree(t *rapid.T, heads []*head.Document, h *head.Document) {
 		if a.Sequence > b.Sequence {
 			a, b = b, a
 		}
-		if a.Sequence == b.Sequence || b.TrustList.Number < a.TrustList.Number || b.Log.Size < a.Log.Size || b.Issued < a.Issued ||
+		if a.Sequence == b.Sequence ||
+			b.TrustList.Number < a.TrustList.Number ||
+			b.Log.Size < a.Log.Size ||
+			b.Issued < a.Issued ||
 			(b.Log.Size == a.Log.Size && b.Log.Root != a.Log.Root) {
 			t.Fatalf("heads %d and %d of %s contradict each other", a.Sequence, b.Sequence, h.Province)
 		}

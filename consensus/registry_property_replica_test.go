@@ -75,7 +75,8 @@ func (r *bareReplica) apply(logs []*raft.Log) map[uint64]state.Reply {
 			replies[logs[i].Index] = a
 		case nil: // applied before, or of no concern to the registry
 		default:
-			r.t.Fatalf("applying entry %d = %v; the node stopped for %v", logs[i].Index, a, r.core.Supervisor().Failure())
+			r.t.Fatalf("applying entry %d = %v; the node stopped for %v",
+				logs[i].Index, a, r.core.Supervisor().Failure())
 		}
 	}
 	return replies
@@ -97,7 +98,9 @@ func (r *bareReplica) archive() []byte {
 
 func (r *bareReplica) restore(archive []byte) {
 	h := consensustest.Must(store.Verify(bytes.NewReader(archive)))
-	in := consensustest.Must(r.core.Snapshots().Create(raft.SnapshotVersionMax, h.Index, h.Term, raft.Configuration{}, 0, nil))
+	in := consensustest.Must(r.core.Snapshots().Create(
+		raft.SnapshotVersionMax, h.Index, h.Term, raft.Configuration{}, 0, nil,
+	))
 	if _, err := io.Copy(in, bytes.NewReader(archive)); err != nil {
 		r.t.Fatalf("receiving a snapshot: %v", err)
 	}

@@ -125,7 +125,8 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 	if reply, decided := d.complete(body); decided {
 		d.seen[fmt.Sprintf("%T %v", body, reply.Outcome == state.Applied)]++
 		if !want.fits(reply.Outcome) {
-			d.t.Fatalf("a %T: the leader answers %d (%s %s), want %v", body, reply.Outcome, reply.Code, reply.Detail, want)
+			d.t.Fatalf("a %T: the leader answers %d (%s %s), want %v",
+				body, reply.Outcome, reply.Code, reply.Detail, want)
 		}
 		return reply
 	}
@@ -144,13 +145,15 @@ func (d *driver) propose(body any, want prediction) state.Reply {
 	d.replies[d.index] = string(reply.Encode())
 	d.seen[fmt.Sprintf("%T %v", body, reply.Outcome == state.Applied)]++
 	if !want.fits(reply.Outcome) {
-		d.t.Fatalf("entry %d, %T: outcome %d (%s %s), want %v", d.index, body, reply.Outcome, reply.Code, reply.Detail, want)
+		d.t.Fatalf("entry %d, %T: outcome %d (%s %s), want %v",
+			d.index, body, reply.Outcome, reply.Code, reply.Detail, want)
 	}
 	if _, sign := body.(*state.SignHead); !sign {
 		d.newest = max(d.newest, d.clock)
 	}
 	d.look()
-	if settled && d.view().Recovering != nil { // uses of the join tokens may be lost, so the start of a recovery ends them all
+	// uses of the join tokens may be lost, so the start of a recovery ends them all
+	if settled && d.view().Recovering != nil {
 		clear(d.tokens)
 	}
 	return reply
@@ -313,8 +316,9 @@ func TestRandomCommands(t *testing.T) {
 		return
 	}
 	for _, body := range []any{
-		&state.AcceptNational{}, &state.PublishList{}, &state.AppendBatches{}, &state.PrepareHead{}, &state.SignHead{}, &state.AcceptUpdate{},
-		&state.StageLeaves{}, &state.RecordEquivocation{}, &state.StartRecovery{}, &state.FinishRecovery{}, &state.AddToken{}, &state.Enroll{}, &state.Retire{},
+		&state.AcceptNational{}, &state.PublishList{}, &state.AppendBatches{}, &state.PrepareHead{},
+		&state.SignHead{}, &state.AcceptUpdate{}, &state.StageLeaves{}, &state.RecordEquivocation{},
+		&state.StartRecovery{}, &state.FinishRecovery{}, &state.AddToken{}, &state.Enroll{}, &state.Retire{},
 	} {
 		if seen[fmt.Sprintf("%T true", body)] == 0 {
 			t.Errorf("of %d commands no %T was applied: the test shows nothing of it", total, body)
@@ -355,9 +359,18 @@ func (d *driver) actions() map[string]func(*rapid.T) {
 // start prepares a state in which most commands have an effect.
 func (d *driver) start(t *rapid.T) {
 	d.propose(&state.AcceptNational{Now: d.tick(t, 0), Pin: d.world.Chain[0].Digest, Raws: d.world.Raws()}, applied)
-	d.propose(&state.PublishList{Now: d.tick(t, 0), Basis: d.basis(own), Raw: d.world.Provinces[own].NextList(nil).Raw}, applied)
+	d.propose(&state.PublishList{
+		Now:   d.tick(t, 0),
+		Basis: d.basis(own),
+		Raw:   d.world.Provinces[own].NextList(nil).Raw,
+	}, applied)
 }
 
 func (d *driver) verifier(pin trust.Digest) *accept.Verifier {
-	return accept.New(accept.Config{Own: own, Pin: pin, Now: func() trust.Time { return d.clock }, Source: d.a.core.Source()})
+	return accept.New(accept.Config{
+		Own:    own,
+		Pin:    pin,
+		Now:    func() trust.Time { return d.clock },
+		Source: d.a.core.Source(),
+	})
 }

@@ -33,7 +33,10 @@ func TestSingleNode(t *testing.T) {
 		d := m.ReadTx()
 		defer d.Close()
 		entries, err := d.Events(own, "", statuslog.KindCredential, event.Subject)
-		if err != nil || len(entries) != 1 || entries[0].Status != statuslog.StatusRevoked || entries[0].Recorded != receipt.Recorded {
+		if err != nil ||
+			len(entries) != 1 ||
+			entries[0].Status != statuslog.StatusRevoked ||
+			entries[0].Recorded != receipt.Recorded {
 			t.Errorf("Events() = %v, %v, want one revocation recorded %s", entries, err, receipt.Recorded)
 		}
 		c.eventually("a head over the batch", func() bool {
@@ -71,7 +74,11 @@ func TestWritesThroughAFollower(t *testing.T) {
 		if got := f.View().Applied; got < receipt.Index {
 			t.Errorf("applied on the follower = %d, want at least %d, its own write", got, receipt.Index)
 		}
-		operated, err := f.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("b")})
+		operated, err := f.AppendEvents(
+			t.Context(),
+			consensustest.Labour,
+			[]statuslog.Event{consensustest.Revoked("b")},
+		)
 		if err != nil || operated.Number != 1 || operated.Position != 1 {
 			t.Errorf("AppendEvents() = %+v, %v, want number 1 at position 1", operated, err)
 		}
@@ -114,7 +121,10 @@ func TestFailoverKeepsHeadsConsistent(t *testing.T) {
 			}
 			next := c.leader()
 			number++
-			_, err = next.AppendBatch(t.Context(), c.world.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint("s", number))))
+			_, err = next.AppendBatch(
+				t.Context(),
+				c.world.Provinces[own].Batch(number, consensustest.Revoked(fmt.Sprint("s", number))),
+			)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -184,7 +194,10 @@ func TestRestart(t *testing.T) {
 					c.start(m)
 				}
 			}
-			_, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+			_, err := c.leader().AppendBatch(
+				t.Context(),
+				c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number))),
+			)
 			if err != nil {
 				t.Fatalf("batch %d: %v", number+1, err)
 			}
@@ -212,7 +225,10 @@ func TestSnapshotEqualsReplay(t *testing.T) {
 		c.disconnect(m)
 		kept := m.ReadTx()
 		for number := range uint64(40) {
-			_, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number))))
+			_, err := c.leader().AppendBatch(
+				t.Context(),
+				c.world.Provinces[own].Batch(number+1, consensustest.Revoked(fmt.Sprint(number))),
+			)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -85,7 +85,9 @@ func define[Q any](number uint8, who sender[Q], idempotent func(Q) bool, execute
 		},
 		authorize:  func(r *Registry, token string, q any) error { return who(r, token, q.(Q)) },
 		idempotent: func(q any) bool { return idempotent(q.(Q)) },
-		execute:    func(ctx context.Context, r *Registry, q any) (state.Reply, error) { return execute(ctx, r, q.(Q)) },
+		execute: func(ctx context.Context, r *Registry, q any) (state.Reply, error) {
+			return execute(ctx, r, q.(Q))
+		},
 	}
 }
 

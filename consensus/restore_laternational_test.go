@@ -37,7 +37,8 @@ func TestRecoveryPastAnInventedNationalList(t *testing.T) {
 		recovering.Recovering = new(registry.Recovering)
 		found := c.leader().leader.Recoverer.Evaluate(&recovering, heard)
 		if !strings.HasPrefix(found.Problem, "waiting for 330000") {
-			t.Errorf("Evaluate() = %+v, want to wait until the list arrives or an operator gives the province up", found)
+			t.Errorf("Evaluate() = %+v, want to wait until the list arrives or an operator gives the province up",
+				found)
 		}
 		ours := consensustest.Must(head.Read(consensustest.Must(ownHead(c, 98).Sign(c.world.Provinces[own].HeadKey()))))
 		got := leader.LaterNational(v, append(heard, HeadReport{Province: foreign, Heads: [][]byte{ours.Raw}}))
@@ -83,15 +84,23 @@ func TestRecoveryNamesLeavesThatAnEpochTruncated(t *testing.T) {
 			leaves  uint64
 			without []trust.Province
 			want    bool
-		}{{2, []trust.Province{foreign}, true}, {1, []trust.Province{foreign}, false}, {2, []trust.Province{foreign, own}, false}} {
+		}{
+			{2, []trust.Province{foreign}, true},
+			{1, []trust.Province{foreign}, false},
+			{2, []trust.Province{foreign, own}, false},
+		} {
 			old := ownHead(c, 1)
 			old.Log.Size = row.leaves
 			old.Log.Root = trust.Digest{1}
-			heard := []HeadReport{{Province: foreign, Heads: [][]byte{consensustest.Must(old.Sign(trusttest.NewKey()))}}}
+			heard := []HeadReport{{
+				Province: foreign,
+				Heads:    [][]byte{consensustest.Must(old.Sign(trusttest.NewKey()))},
+			}}
 			v.Recovering = &registry.Recovering{Without: row.without}
 			found := c.leader().leader.Recoverer.Evaluate(&v, heard)
 			if strings.Contains(found.Problem, "has truncated published leaves") != row.want {
-				t.Errorf("Evaluate() of a head with %d leaves, without %v = %+v, want to wait: %v", row.leaves, row.without, found, row.want)
+				t.Errorf("Evaluate() of a head with %d leaves, without %v = %+v, want to wait: %v",
+					row.leaves, row.without, found, row.want)
 			}
 		}
 		wantCode(t, "GiveUp(own) outside a recovery", c.leader().Cluster().GiveUp(t.Context(), own), state.Conflict)
@@ -112,7 +121,9 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 		}
 		suspend := func(code trust.Province) func(*national.List) {
 			return func(l *national.List) {
-				p := &l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == code })]
+				p := &l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool {
+					return p.Code == code
+				})]
 				p.History = []national.Period{{Status: p.Status, Since: p.Since}}
 				p.Status = national.Suspended
 				p.Since = now()
@@ -134,7 +145,9 @@ func TestRecoveryAwaitsEveryPossibleConfirmer(t *testing.T) {
 		saved := backupOf(t, c.published())
 		c.stop(c.nodes[0])
 
-		c = c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = answering{foreign, second} })
+		c = c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
+			cfg.Federation = answering{foreign, second}
+		})
 		publish(suspend(late))
 		for _, step := range []struct {
 			awaited string

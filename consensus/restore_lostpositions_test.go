@@ -44,7 +44,9 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				world.hold(t, c.published())
 				c.stop(c.nodes[0])
 
-				d := c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = world })
+				d := c.restored(3, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
+					cfg.Federation = world
+				})
 				world.serve(d)
 				m := d.leader()
 				if err := m.AcceptNational(t.Context(), c.world.Raws()); err != nil {
@@ -57,7 +59,10 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				time.Sleep(time.Minute)
 				for _, n := range d.nodes {
 					if v := n.View(); v.Recovering == nil || v.Provinces[own].Head.Log != stands {
-						t.Fatalf("after a minute %s is unsettled: %+v, with head %+v; want it to wait and to sign nothing", n.id, v.Recovering, v.Provinces[own].Head.Head)
+						t.Fatalf(
+							"after a minute %s is unsettled: %+v, with head %+v; want it to wait and to sign nothing",
+							n.id, v.Recovering, v.Provinces[own].Head.Head,
+						)
 					}
 				}
 
@@ -72,7 +77,8 @@ func TestLostPositionsAreNotGivenAgain(t *testing.T) {
 				d.awaitRecovery()
 				d.publishIn(test.epochs + 1)
 				if receipt := d.push(5, "afterwards"); receipt.Position <= given {
-					t.Errorf("AppendBatch() after leaves up to position %d were lost = position %d, want one above", given, receipt.Position)
+					t.Errorf("AppendBatch() after leaves up to position %d were lost = position %d, want one above",
+						given, receipt.Position)
 				}
 				d.published()
 				d.checkEqual()
@@ -129,7 +135,8 @@ func TestRestoredFromBeforeAnEpoch(t *testing.T) {
 			d.awaitRecovery()
 			d.published()
 			if v := m.View().Provinces[own]; v.Diverged || v.Log.Size != 7 || len(v.NotCounting) > 0 {
-				t.Errorf("restored from %s: log %+v, diverged %v, not counting %v; want 7 leaves", name, v.Log, v.Diverged, v.NotCounting)
+				t.Errorf("restored from %s: log %+v, diverged %v, not counting %v; want 7 leaves",
+					name, v.Log, v.Diverged, v.NotCounting)
 			}
 			if r := d.push(8, "afterwards"); r.Leaf != 7 {
 				t.Errorf("restored from %s: AppendBatch() = %+v, want leaf 7", name, r)

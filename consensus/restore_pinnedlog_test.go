@@ -35,16 +35,25 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 				leaves := consensustest.Must(c.leader().Leaves(own, 0, 3, 1<<20))
 				c.stop(c.nodes[0])
 
-				d := c.restored(3, saved, repair.RestoreOptions{Force: true, NoOtherProvince: test.ended}, func(cfg *Config) {
-					cfg.HeadKeys = append(cfg.HeadKeys, consensustest.Key("new head"))
-					cfg.Federation = &others{}
-					if !test.ended {
-						cfg.Federation = &others{silent: true}
-					}
-				})
+				d := c.restored(
+					3,
+					saved,
+					repair.RestoreOptions{Force: true, NoOtherProvince: test.ended},
+					func(cfg *Config) {
+						cfg.HeadKeys = append(cfg.HeadKeys, consensustest.Key("new head"))
+						cfg.Federation = &others{}
+						if !test.ended {
+							cfg.Federation = &others{silent: true}
+						}
+					},
+				)
 				m := d.leader()
 				stage := func(from uint64, leaves ...[]byte) error {
-					return d.follower().StageLeaves(t.Context(), registry.Update{Province: own, From: from, Leaves: leaves})
+					return d.follower().StageLeaves(t.Context(), registry.Update{
+						Province: own,
+						From:     from,
+						Leaves:   leaves,
+					})
 				}
 				wantCode(t, "leaves that nothing pins", stage(1, leaves[1]), trust.Malformed)
 				if test.ended {
@@ -75,9 +84,16 @@ func TestRestoredClusterCompletesThePinnedLog(t *testing.T) {
 				}
 				time.Sleep(time.Minute)
 				v := m.View()
-				if v.Recovering == nil || !strings.Contains(v.Recovering.Problem, "3 leaves that the national list pins") || v.Provinces[own].Diverged ||
-					v.Provinces[own].Log.Size != 1 || v.CheckLog(own, now()) == nil {
-					t.Fatalf("after other leaves: recovering %+v with the log %+v, want it to wait for the pinned ones and to give no status", v.Recovering, v.Provinces[own].Log)
+				if v.Recovering == nil ||
+					!strings.Contains(v.Recovering.Problem, "3 leaves that the national list pins") ||
+					v.Provinces[own].Diverged ||
+					v.Provinces[own].Log.Size != 1 ||
+					v.CheckLog(own, now()) == nil {
+					t.Fatalf(
+						"after other leaves: recovering %+v with the log %+v, want it to wait for the pinned ones and to give no status",
+						v.Recovering,
+						v.Provinces[own].Log,
+					)
 				}
 				for _, err := range []error{stage(0), stage(1, leaves[1]), stage(2, leaves[2])} {
 					if err != nil {
@@ -112,8 +128,13 @@ func TestEpochKeepsUnpublishedLeaves(t *testing.T) {
 		c.begin()
 		saved := unpublishedBackup(c, c.world.Provinces[own].Batch(1, consensustest.Revoked("x")))
 		c.stop(c.nodes[0])
-		whole := c.restored(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head.Log
-		d := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) { cfg.Federation = &others{silent: true} })
+		whole := c.restored(1, saved, repair.RestoreOptions{
+			Force:           true,
+			NoOtherProvince: true,
+		}, nil).afterRecovery().Head.Log
+		d := c.restored(1, saved, repair.RestoreOptions{Force: true}, func(cfg *Config) {
+			cfg.Federation = &others{silent: true}
+		})
 		d.eventually("a leaf saved as unpublished", func() bool { return logOf(d.leader(), own).Size == 0 })
 		d.newEpoch(own, whole)
 		p := d.leader().View().Provinces[own]

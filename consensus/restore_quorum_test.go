@@ -109,7 +109,13 @@ func TestRecoverRefuses(t *testing.T) {
 		{"a stranger given up", []string{"n1", "n2", "n9"}, nil, repair.ErrRecover, "n9"},
 		{"itself given up", []string{"n1", "n2", "n3"}, nil, repair.ErrRecover, "surviving node"},
 		{"another node's directory", []string{"n1", "n3"}, func(c *Config) { c.NodeID = "n2" }, ErrWrongDir, "n3"},
-		{"another cluster", []string{"n1", "n2"}, func(c *Config) { c.Founded = trust.Digest{7} }, ErrWrongDir, "cluster"},
+		{
+			"another cluster",
+			[]string{"n1", "n2"},
+			func(c *Config) { c.Founded = trust.Digest{7} },
+			ErrWrongDir,
+			"cluster",
+		},
 		{"no directory", []string{"n1", "n2"}, func(c *Config) { c.Dir += ".none" }, repair.ErrRecover, "no node"},
 	} {
 		changed := cfg
@@ -212,7 +218,11 @@ func TestRecoverAuditsTheCopy(t *testing.T) {
 // spoil changes a byte of a signed batch in the state of a stopped node.
 func spoil(t *testing.T, cfg Config) {
 	t.Helper()
-	s, err := store.Open(store.Config{Dir: filepath.Join(cfg.Dir, "state"), Cluster: cfg.ClusterID(), Logger: cfg.Logger})
+	s, err := store.Open(store.Config{
+		Dir:     filepath.Join(cfg.Dir, "state"),
+		Cluster: cfg.ClusterID(),
+		Logger:  cfg.Logger,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -166,7 +166,10 @@ func (c *cluster) published() *node {
 
 func (c *cluster) push(number uint64, handle string) Receipt {
 	c.t.Helper()
-	receipt, err := c.leader().AppendBatch(c.t.Context(), c.world.Provinces[consensustest.Own].Batch(number, consensustest.Revoked(handle)))
+	receipt, err := c.leader().AppendBatch(
+		c.t.Context(),
+		c.world.Provinces[consensustest.Own].Batch(number, consensustest.Revoked(handle)),
+	)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -189,7 +192,9 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		world := &others{}
 		world.hold(t, c.published())
 		c.stop(c.nodes[0])
-		mute := c.restored(1, saved, repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) { cfg.HeadKeys = nil })
+		mute := c.restored(1, saved, repair.RestoreOptions{NoOtherProvince: true}, func(cfg *Config) {
+			cfg.HeadKeys = nil
+		})
 		mute.awaitRecovery()
 		events := []statuslog.Event{consensustest.Revoked("never published")}
 		before, err := mute.leader().AppendOnce(t.Context(), consensustest.Labour, "key", events)
@@ -207,7 +212,8 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		m := d.published()
 		p := m.View().Provinces[consensustest.Own]
 		if p.Log.Size != 7 || len(p.NotCounting) > 0 {
-			t.Errorf("log after settling has %d leaves, not counting %v; want 7 that all count", p.Log.Size, p.NotCounting)
+			t.Errorf("log after settling has %d leaves, not counting %v; want 7 that all count",
+				p.Log.Size, p.NotCounting)
 		}
 		leaves, err := m.Leaves(consensustest.Own, 0, 6, 1<<30)
 		if err != nil {
@@ -223,7 +229,8 @@ func TestRestoredClusterFetchesPublishedData(t *testing.T) {
 		entries, err := tx.Events(consensustest.Own, "", statuslog.KindCredential, s)
 		tx.Close()
 		if err != nil || len(entries) != 1 || entries[0].Ref.Position != 6 || before.Position != 1 {
-			t.Errorf("the event that stood at %d unpublished = %+v, %v; want it once, at position 6", before.Position, entries, err)
+			t.Errorf("the event that stood at %d unpublished = %+v, %v; want it once, at position 6",
+				before.Position, entries, err)
 		}
 		again, err := m.AppendOnce(t.Context(), consensustest.Labour, "key", events)
 		if err != nil || again.Position != 6 || again.Digest != before.Digest {
@@ -258,7 +265,8 @@ func TestNothingLost(t *testing.T) {
 		saved := backupOf(t, c.nodes[0])
 		_, view, err := backup.Inspect(bytes.NewReader(saved), vfs.NewMem(), "inspected", nil)
 		if p := view.Provinces[consensustest.Own]; err != nil || p.Head.Log.Size >= p.Log.Size {
-			t.Fatalf("the backup's head pins %d of %d leaves, %v; want leaves beyond it", p.Head.Log.Size, p.Log.Size, err)
+			t.Fatalf("the backup's head pins %d of %d leaves, %v; want leaves beyond it",
+				p.Head.Log.Size, p.Log.Size, err)
 		}
 		c.stop(c.nodes[0])
 
@@ -290,7 +298,9 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		own := c.world.Provinces[consensustest.Own]
 		_, batch := d.follower().AppendBatch(t.Context(), own.Batch(2, consensustest.Revoked("refused")))
-		_, events := d.leader().AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("refused")})
+		_, events := d.leader().AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
+			consensustest.Revoked("refused"),
+		})
 		list := d.leader().PublishList(t.Context(), own.NextList(nil).Raw)
 		for what, err := range map[string]error{"AppendBatch": batch, "AppendEvents": events, "PublishList": list} {
 			r, ok := trust.AsRefusal(err)
@@ -300,8 +310,17 @@ func TestRecoveringClusterRefuses(t *testing.T) {
 		}
 		v := d.follower().View()
 		got := v.Provinces[consensustest.Own]
-		if got.Head.Sequence != was || got.Log.Size != 1 || v.Recovering == nil || !strings.Contains(v.Recovering.Problem, "waiting for "+string(foreign)) {
-			t.Errorf("while unsettled the head is %d, the log %d, the problem %+v; want head %d, 1 leaf, and that nobody answered", got.Head.Sequence, got.Log.Size, v.Recovering, was)
+		if got.Head.Sequence != was ||
+			got.Log.Size != 1 ||
+			v.Recovering == nil ||
+			!strings.Contains(v.Recovering.Problem, "waiting for "+string(foreign)) {
+			t.Errorf(
+				"while unsettled the head is %d, the log %d, the problem %+v; want head %d, 1 leaf, and that nobody answered",
+				got.Head.Sequence,
+				got.Log.Size,
+				v.Recovering,
+				was,
+			)
 		}
 		world.mu.Lock()
 		world.silent = false
@@ -335,7 +354,8 @@ func TestPeerShowsALostHead(t *testing.T) {
 		m := d.leader()
 		err := m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: flipped(lost.Raw)})
 		if err == nil || m.View().Recovering != nil {
-			t.Errorf("AcceptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else", err, m.View().Recovering)
+			t.Errorf("AcceptUpdate(a forged own head) = %v, unsettled %+v; want a refusal and nothing else",
+				err, m.View().Recovering)
 		}
 		err = m.AcceptUpdate(t.Context(), registry.Update{Province: consensustest.Own, Head: lost.Raw})
 		if err == nil {
@@ -418,7 +438,11 @@ func TestConflictNeedsAnEpoch(t *testing.T) {
 		}
 		// Batch 2 had position 1 in both branches. It is appended again at a position that neither can have used.
 		if got := d.push(3, "third"); got.Position < uint64(now()) || got.Leaf != 2 {
-			t.Errorf("batch 3 in the new epoch = position %d of leaf %d, want one far above those of both branches, of leaf 2", got.Position, got.Leaf)
+			t.Errorf(
+				"batch 3 in the new epoch = position %d of leaf %d, want one far above those of both branches, of leaf 2",
+				got.Position,
+				got.Leaf,
+			)
 		}
 		d.eventually("a head of epoch 2", func() bool {
 			h := m.View().Provinces[consensustest.Own].Head

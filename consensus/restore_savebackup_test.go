@@ -45,11 +45,21 @@ func TestEachStepOfSavingABackupFails(t *testing.T) {
 			if err == nil && (n != int64(len(saved)) || label.Index == 0) {
 				t.Errorf("SaveBackup() = %+v, %d, want the label and %d bytes", label, n, len(saved))
 			}
-			for _, left := range []*vfs.MemFS{disk, disk.CrashClone(vfs.CrashCloneCfg{}), disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})} {
+			for _, left := range []*vfs.MemFS{
+				disk,
+				disk.CrashClone(vfs.CrashCloneCfg{}),
+				disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))}),
+			} {
 				_, e := verifyFile(left, "saved")
 				there := !errors.Is(e, fs.ErrNotExist)
 				if (there && e != nil) || (!there && err == nil) {
-					t.Errorf("%s %s: SaveBackup() = %v, and the file: %v, want none or a whole one, and one where nothing was wrong", hit, fault, err, e)
+					t.Errorf(
+						"%s %s: SaveBackup() = %v, and the file: %v, want none or a whole one, and one where nothing was wrong",
+						hit,
+						fault,
+						err,
+						e,
+					)
 				}
 				if there {
 					kept++

@@ -58,7 +58,10 @@ func TestEachStepOfARestoreFails(t *testing.T) {
 					t.Errorf("Restore() = %v", err)
 				}
 				for _, percent := range []int{0, 100} {
-					left := old.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(1, 1))})
+					left := old.CrashClone(vfs.CrashCloneCfg{
+						UnsyncedDataPercent: percent,
+						RNG:                 rand.New(rand.NewPCG(1, 1)),
+					})
 					what := stateLeft(t, hit, c, m, left)
 					seen[what]++
 					if err == nil && what != "restored" {

@@ -74,8 +74,20 @@ func TestRestoreRefuses(t *testing.T) {
 			change func(*Config)
 			want   error
 		}{
-			{"another province", saved, repair.RestoreOptions{Force: true}, func(c *Config) { c.Own = consensustest.Foreign }, repair.ErrRestore},
-			{"another pin", saved, repair.RestoreOptions{Force: true}, func(c *Config) { c.Pin[0] ^= 1 }, repair.ErrRestore},
+			{
+				"another province",
+				saved,
+				repair.RestoreOptions{Force: true},
+				func(c *Config) { c.Own = consensustest.Foreign },
+				repair.ErrRestore,
+			},
+			{
+				"another pin",
+				saved,
+				repair.RestoreOptions{Force: true},
+				func(c *Config) { c.Pin[0] ^= 1 },
+				repair.ErrRestore,
+			},
 			{"another cluster", saved, repair.RestoreOptions{}, func(c *Config) {
 				c.Dir = "elsewhere"
 				c.Members = append(slices.Clone(c.Members), Member{ID: "n2", Address: "n2"})
@@ -111,7 +123,10 @@ func TestRestoreRefuses(t *testing.T) {
 		c.stop(m)
 
 		m.logs = raft.NewInmemStore() // which Restore makes anew on a disk
-		_, err := repair.Restore(config(func(*Config) {}), bytes.NewReader(saved), repair.RestoreOptions{Force: true, NoOtherProvince: true})
+		_, err := repair.Restore(config(func(*Config) {}), bytes.NewReader(saved), repair.RestoreOptions{
+			Force:           true,
+			NoOtherProvince: true,
+		})
 		if err != nil {
 			t.Fatalf("Restore(forced) = %v, want no error", err)
 		}

@@ -46,7 +46,11 @@ func (r *Registry) permit(token, authority string) error {
 		return trust.Refuse(trust.BadToken, "%s accepts no forwarded requests that need an access token", r.cfg.NodeID)
 	}
 	if err := r.cfg.Permit(token, authority); err != nil {
-		return trust.Refuse(trust.BadToken, "the leader %s does not accept the access token: %v; each node needs the same file of tokens", r.cfg.NodeID, err)
+		return trust.Refuse(
+			trust.BadToken,
+			"the leader %s does not accept the access token: %v; each node needs the same file of tokens",
+			r.cfg.NodeID, err,
+		)
 	}
 	return nil
 }
@@ -65,7 +69,11 @@ func (r *Registry) permitOfficer(token, authority string, claimed state.Officer)
 		return err
 	}
 	if r.cfg.OfficerOf == nil || !reflect.DeepEqual(r.cfg.OfficerOf(token), claimed) {
-		return trust.Refuse(trust.BadToken, "the leader %s knows another owner of the access token; each node needs the same file of tokens", r.cfg.NodeID)
+		return trust.Refuse(
+			trust.BadToken,
+			"the leader %s knows another owner of the access token; each node needs the same file of tokens",
+			r.cfg.NodeID,
+		)
 	}
 	return nil
 }

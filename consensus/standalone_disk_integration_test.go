@@ -17,7 +17,10 @@ import (
 
 // Readers open the folder while the mirror writes, restarts and thereby replaces its files. Each sees all that was accepted before.
 func TestReadWhileTheMirrorWrites(t *testing.T) {
-	for name, keys := range map[string]*atrest.Keys{"plain": nil, "encrypted": must(atrest.NewKeys(consensustest.Key("storage")))} {
+	for name, keys := range map[string]*atrest.Keys{
+		"plain":     nil,
+		"encrypted": must(atrest.NewKeys(consensustest.Key("storage"))),
+	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			w.cfg.FS = nil

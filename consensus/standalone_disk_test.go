@@ -88,7 +88,8 @@ func TestAFailedSyncExitsBeforeAnybodySeesTheWrite(t *testing.T) {
 	code := <-exits
 	err := r.Run(t.Context())
 	if code != replica.ExitStorage || !errors.As(err, &stop) || r.View().National != nil {
-		t.Errorf("exit code %d, Run() = %v, national list %v; want %d, a StopError and none", code, err, r.View().National, replica.ExitStorage)
+		t.Errorf("exit code %d, Run() = %v, national list %v; want %d, a StopError and none",
+			code, err, r.View().National, replica.ExitStorage)
 	}
 }
 
@@ -142,7 +143,8 @@ func TestAFullDiskStopsOnlyTheWrites(t *testing.T) {
 	wantStatus(t, r, "b", statuslog.StatusRevoked)
 	leaves, err := before.Events(code, "", statuslog.KindCredential, consensustest.Revoked("a").Subject)
 	if len(leaves) != 1 || r.Health().Disk != "" {
-		t.Errorf("with room again: an earlier reading has %d events, error %v, health %q; want 1 and no problem", len(leaves), err, r.Health().Disk)
+		t.Errorf("with room again: an earlier reading has %d events, error %v, health %q; want 1 and no problem",
+			len(leaves), err, r.Health().Disk)
 	}
 }
 
@@ -207,7 +209,9 @@ func TestDamagedFilesOfAMirror(t *testing.T) {
 			_, openErr := standalone.Open(w.cfg)
 			for _, err := range []error{readErr, openErr} {
 				stop := new(replica.StopError)
-				if !errors.As(err, &stop) || stop.Code != replica.ExitState || !strings.Contains(err.Error(), "restart the mirror") {
+				if !errors.As(err, &stop) ||
+					stop.Code != replica.ExitState ||
+					!strings.Contains(err.Error(), "restart the mirror") {
 					t.Errorf("got %v, want exit code %d and advice for a mirror", err, replica.ExitState)
 				}
 			}

@@ -132,7 +132,10 @@ func TestLongReportsAreWholeOrRefused(t *testing.T) {
 	got, _ := truncatedOf(r)
 	documents := delta.MarshalTruncated(got)
 	if len(got) != state.MaxReportedEvents || len(documents) != delta.MaxTruncatedDocuments {
-		t.Fatalf("TruncatedEvents() has %d events in %d documents; want all but the repeated one, which fill a manifest", len(got), len(documents))
+		t.Fatalf(
+			"TruncatedEvents() has %d events in %d documents; want all but the repeated one, which fill a manifest",
+			len(got), len(documents),
+		)
 	}
 	got, err = delta.ReadTruncated(documents[0])
 	if err != nil || got[0].Expires != start+1 || got[0].Licence == nil || *got[0].Licence != (trust.Subject{2}) {
@@ -156,6 +159,14 @@ func TestMalformedTruncatedEvents(t *testing.T) {
 		change(&e)
 		w.wantRefusal(name, r.ImportTruncated(t.Context(), code, []statuslog.Entry{e}), trust.Malformed)
 	}
-	w.wantRefusal("too many", r.ImportTruncated(t.Context(), code, make([]statuslog.Entry, state.MaxReportedEvents+1)), trust.TooLarge)
-	w.wantRefusal("another province", r.ImportTruncated(t.Context(), "110000", []statuslog.Entry{invented("a")}), trust.UnknownProvince)
+	w.wantRefusal(
+		"too many",
+		r.ImportTruncated(t.Context(), code, make([]statuslog.Entry, state.MaxReportedEvents+1)),
+		trust.TooLarge,
+	)
+	w.wantRefusal(
+		"another province",
+		r.ImportTruncated(t.Context(), "110000", []statuslog.Entry{invented("a")}),
+		trust.UnknownProvince,
+	)
 }

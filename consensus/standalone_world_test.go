@@ -77,7 +77,12 @@ func (w *world) revoke(handles ...string) registry.Update {
 	for _, handle := range handles {
 		w.p.Append(start, w.p.Batch(uint64(len(w.p.Leaves)+1), consensustest.Revoked(handle)))
 	}
-	return registry.Update{Province: code, Head: w.p.NextHead(start, nil).Raw, List: w.p.Lists[len(w.p.Lists)-1].Raw, Leaves: slices.Clone(w.p.Leaves)}
+	return registry.Update{
+		Province: code,
+		Head:     w.p.NextHead(start, nil).Raw,
+		List:     w.p.Lists[len(w.p.Lists)-1].Raw,
+		Leaves:   slices.Clone(w.p.Leaves),
+	}
 }
 
 // nextEntry signs a national list with a changed entry of the province.
@@ -92,7 +97,12 @@ func status(t testing.TB, r *standalone.Registry, handle string) statuslog.Statu
 	t.Helper()
 	d := r.ReadTx()
 	defer d.Close()
-	entries, err := d.Events(code, consensustest.Police, statuslog.KindCredential, consensustest.Revoked(handle).Subject)
+	entries, err := d.Events(
+		code,
+		consensustest.Police,
+		statuslog.KindCredential,
+		consensustest.Revoked(handle).Subject,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,8 +44,12 @@ func (c *cluster) afterCompromise(pinned *list.Document) (*national.Document, *l
 		setStatus(e, national.Admitted)
 		e.Epoch = 2
 		e.LogState = &e.Compromised.Log
-		e.ListKeys = []national.Key{consensustest.Must(national.NewKey(consensustest.Key("new list"), national.RoleList, e.Code))}
-		e.HeadKeys = []national.Key{consensustest.Must(national.NewKey(consensustest.Key("new head"), national.RoleHead, e.Code))}
+		e.ListKeys = []national.Key{
+			consensustest.Must(national.NewKey(consensustest.Key("new list"), national.RoleList, e.Code)),
+		}
+		e.HeadKeys = []national.Key{
+			consensustest.Must(national.NewKey(consensustest.Key("new head"), national.RoleHead, e.Code)),
+		}
 	})
 	l := pinned.List
 	l.Epoch = 2
@@ -63,7 +67,11 @@ func thiefsAnchor(l *list.List) {
 func checkPinned(t *testing.T, m *node, last *head.Document) {
 	t.Helper()
 	p := m.View().Provinces[last.Province]
-	if !p.Counts() || p.Head.Digest != last.Digest || p.List.Digest != last.TrustList.Digest || logOf(m, p.Code) != last.Log || p.Equivocation != nil {
+	if !p.Counts() ||
+		p.Head.Digest != last.Digest ||
+		p.List.Digest != last.TrustList.Digest ||
+		logOf(m, p.Code) != last.Log ||
+		p.Equivocation != nil {
 		t.Fatalf("state of %s = %+v, want that of head %d", p.Code, p, last.Sequence)
 	}
 	checkStatus(t, m, p.Code, "a", statuslog.StatusSuspended)
@@ -112,7 +120,12 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				accept(thief, seen.thief)
 				if seen.thief { // the thief also equivocates, which stops the acceptance of heads
 					p.NextHead(now()+1, func(h *head.Head) { h.Sequence-- })
-					wantCode(t, "a second head 2", c.leader().AcceptUpdate(t.Context(), update(p, nil, 0)), trust.Equivocation)
+					wantCode(
+						t,
+						"a second head 2",
+						c.leader().AcceptUpdate(t.Context(), update(p, nil, 0)),
+						trust.Equivocation,
+					)
 				}
 
 				c.mustAccept(c.compromised(last))
@@ -135,9 +148,15 @@ func TestCompromiseRollsBackAnotherProvince(t *testing.T) {
 				h := last.Head
 				h.Epoch = 2
 				h.TrustList.Digest = first.Digest
-				accept(registry.Update{Province: foreign, Head: consensustest.Must(h.Sign(consensustest.Key("new head"))), List: first.Raw, From: 1}, true)
+				accept(registry.Update{
+					Province: foreign,
+					Head:     consensustest.Must(h.Sign(consensustest.Key("new head"))),
+					List:     first.Raw,
+					From:     1,
+				}, true)
 				if held := c.leader().View().Provinces[foreign]; !held.Counts() || held.Shrunk != "" {
-					t.Errorf("the list of epoch 2 counts: %v, shrunk: %q, want true and nothing", held.Counts(), held.Shrunk)
+					t.Errorf("the list of epoch 2 counts: %v, shrunk: %q, want true and nothing",
+						held.Counts(), held.Shrunk)
 				}
 				checkStatus(t, c.leader(), foreign, "a", statuslog.StatusSuspended)
 				if seen.thief { // the suspension may be honest, and the lift the thief's
@@ -161,7 +180,10 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 				consensustest.Must(m.AppendBatch(t.Context(), p.Batch(1, suspended("a"))))
 				last := c.published().View().Provinces[own].Head
 				clock.jump(time.Hour) // of the heads within an hour, a cluster remembers the last
-				consensustest.Must(m.AppendBatch(t.Context(), p.Batch(2, lifted("a"), suspended("later"), lifted("later"))))
+				consensustest.Must(m.AppendBatch(
+					t.Context(),
+					p.Batch(2, lifted("a"), suspended("later"), lifted("later")),
+				))
 				consensustest.Must(m.Publish(t.Context(), p.NextList(thiefsAnchor).Raw))
 				c.published()
 
@@ -177,7 +199,8 @@ func TestCompromiseRollsBackTheOwnProvince(t *testing.T) {
 				n, first := c.afterCompromise(p.Lists[0])
 				c.mustAccept(marked, n)
 				c.settle()
-				for _, follower := range c.nodes { // it loads a state without a list, which the others reached by dropping one
+				// it loads a state without a list, which the others reached by dropping one
+				for _, follower := range c.nodes {
 					if follower != m {
 						c.stop(follower)
 						c.start(follower)
@@ -228,7 +251,9 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 		c.begin()
 		c.push(1, "first")
 		first := c.published().View().Provinces[own].Head
-		c.eventually("a head without news", func() bool { return c.leader().View().Provinces[own].Head.Sequence > first.Sequence })
+		c.eventually("a head without news", func() bool {
+			return c.leader().View().Provinces[own].Head.Sequence > first.Sequence
+		})
 		world.hold(t, c.leader())
 		c.push(2, "the thief's")
 		c.published()
@@ -239,7 +264,8 @@ func TestPinnedHeadStartsNoRecovery(t *testing.T) {
 		m := c.leader()
 		time.Sleep(5 * time.Second)
 		if v := m.View(); v.Recovering != nil || logOf(m, own) != world.own.Head.Log {
-			t.Errorf("after a restart: recovering %+v with the log %+v, want no recovery and the pinned log", v.Recovering, logOf(m, own))
+			t.Errorf("after a restart: recovering %+v with the log %+v, want no recovery and the pinned log",
+				v.Recovering, logOf(m, own))
 		}
 	})
 }
@@ -256,7 +282,10 @@ func TestPinKeepsUnpublishedLeaves(t *testing.T) {
 			cfg.Federation = &others{silent: true}
 		})
 		c.stop(c.nodes[0])
-		pin := *c.restored(1, saved, repair.RestoreOptions{Force: true, NoOtherProvince: true}, nil).afterRecovery().Head
+		pin := *c.restored(1, saved, repair.RestoreOptions{
+			Force:           true,
+			NoOtherProvince: true,
+		}, nil).afterRecovery().Head
 		e.eventually("a leaf saved as unpublished", func() bool { return logOf(e.leader(), own).Size == 0 })
 		e.mustAccept(e.compromised(&pin))
 		if got := logOf(e.leader(), own); got != pin.Log || got.Size != 1 {
@@ -278,7 +307,9 @@ func TestRecoveryBesideAPinnedHead(t *testing.T) {
 		c.begin()
 		nextHead := func() *head.Document {
 			last := c.published().View().Provinces[own].Head
-			c.eventually("a head without news", func() bool { return c.leader().View().Provinces[own].Head.Sequence > last.Sequence })
+			c.eventually("a head without news", func() bool {
+				return c.leader().View().Provinces[own].Head.Sequence > last.Sequence
+			})
 			return c.leader().View().Provinces[own].Head
 		}
 		pin := nextHead()
@@ -286,7 +317,11 @@ func TestRecoveryBesideAPinnedHead(t *testing.T) {
 		c.mustAccept(c.compromised(pin))
 		v := *c.leader().View()
 		v.Recovering = &registry.Recovering{}
-		found := leader.NewRecoverer(Config{Clock: time.Now}, c.leader().core.Source(), nil).Evaluate(&v, []HeadReport{{Province: foreign, Heads: [][]byte{pin.Raw}}})
+		found := leader.NewRecoverer(
+			Config{Clock: time.Now},
+			c.leader().core.Source(),
+			nil,
+		).Evaluate(&v, []HeadReport{{Province: foreign, Heads: [][]byte{pin.Raw}}})
 		if found.Problem != "" {
 			t.Errorf("Evaluate(the pinned head) = %q, want no obstacle", found.Problem)
 		}

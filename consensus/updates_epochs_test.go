@@ -82,13 +82,15 @@ func TestNewEpochTruncatesTheLog(t *testing.T) {
 			return h.Epoch == 2 && h.Log.Size == 5
 		})
 		if h := m.View().Provinces[own].Head; h.Sequence > 3 || h.Issued < old.Issued {
-			t.Errorf("head of epoch 2 = %d issued %s, want a low number, not before %s", h.Sequence, h.Issued, old.Issued)
+			t.Errorf("head of epoch 2 = %d issued %s, want a low number, not before %s",
+				h.Sequence, h.Issued, old.Issued)
 		}
 		c.newEpoch(own, at[0])
 		c.settle()
 		for _, member := range c.nodes {
 			if log := member.View().Provinces[own].Log; log.Size != 5 || log.End != 5 {
-				t.Errorf("log of %s after a third epoch = %d leaves up to position %d, want 5 up to 5", member.id, log.Size, log.End)
+				t.Errorf("log of %s after a third epoch = %d leaves up to position %d, want 5 up to 5",
+					member.id, log.Size, log.End)
 			}
 		}
 		checkEvents(t, m, own, consensustest.Revoked("4"), 1)

@@ -33,7 +33,13 @@ func TestForkIsKeptAndExported(t *testing.T) {
 		p.Append(now(), p.Batch(1, consensustest.Revoked("b")))
 		p.Append(now(), p.Batch(2, consensustest.Revoked("c")))
 		second := p.NextHead(now(), nil)
-		proof := evidence.Proof{Kind: evidence.Leaves, Province: foreign, A: first.Raw, B: second.Raw, Fork: statuslogtest.Fork(t, mine, p.Leaves)}
+		proof := evidence.Proof{
+			Kind:     evidence.Leaves,
+			Province: foreign,
+			A:        first.Raw,
+			B:        second.Raw,
+			Fork:     statuslogtest.Fork(t, mine, p.Leaves),
+		}
 
 		moved := proof
 		fork := *proof.Fork
@@ -121,16 +127,28 @@ func TestProofIsAcceptedFromAnotherCluster(t *testing.T) {
 			proof evidence.Proof
 			want  trust.RefusalCode
 		}{
-			"a stranger's head": {evidence.Proof{Kind: evidence.Heads, Province: foreign, A: first.Raw, B: stranger}, trust.UnknownKey},
-			"no contradiction":  {evidence.Proof{Kind: evidence.Heads, Province: foreign, A: first.Raw, B: third.Raw}, trust.Malformed},
+			"a stranger's head": {
+				evidence.Proof{Kind: evidence.Heads, Province: foreign, A: first.Raw, B: stranger},
+				trust.UnknownKey,
+			},
+			"no contradiction": {
+				evidence.Proof{Kind: evidence.Heads, Province: foreign, A: first.Raw, B: third.Raw},
+				trust.Malformed,
+			},
 			"another epoch": {evidence.Proof{
 				Kind:     evidence.Heads,
 				Province: foreign,
 				A:        otherEpoch(func(*head.Head) {}),
 				B:        otherEpoch(func(h *head.Head) { h.Issued++ }),
 			}, trust.WrongEpoch},
-			"the own province": {evidence.Proof{Kind: evidence.Heads, Province: own, A: first.Raw, B: second}, trust.ForeignProvince},
-			"national lists":   {evidence.Proof{Kind: evidence.NationalLists, A: first.Raw, B: second}, trust.UnknownProvince},
+			"the own province": {
+				evidence.Proof{Kind: evidence.Heads, Province: own, A: first.Raw, B: second},
+				trust.ForeignProvince,
+			},
+			"national lists": {
+				evidence.Proof{Kind: evidence.NationalLists, A: first.Raw, B: second},
+				trust.UnknownProvince,
+			},
 		} {
 			if got := codeOf(m.AcceptProof(t.Context(), test.proof)); got != test.want {
 				t.Errorf("AcceptProof(%s) = %q, want %q", name, got, test.want)

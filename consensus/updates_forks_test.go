@@ -33,7 +33,8 @@ func (c *cluster) checkForks(when string, proofs int, contested bool) {
 	defer d.Close()
 	file := consensustest.Must(d.Evidence())
 	if len(file.Proofs) != proofs || d.View.Contested != contested {
-		c.t.Errorf("%s: %d proofs, contested %v, want %d and %v", when, len(file.Proofs), d.View.Contested, proofs, contested)
+		c.t.Errorf("%s: %d proofs, contested %v, want %d and %v",
+			when, len(file.Proofs), d.View.Contested, proofs, contested)
 	}
 	for _, proof := range file.Proofs {
 		if _, err := proof.Check(c.world.Chain[0]); err != nil {
@@ -61,7 +62,12 @@ func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 		wantCode(t, "a rival of an earlier list", c.accept(two), trust.Equivocation)
 		wantCode(t, "a further rival of that list", c.accept(branch(w.Chain[0], "third")), trust.Equivocation)
 		c.checkForks("after two rivals of list 2", 1, true)
-		wantCode(t, "the next number of another branch", c.accept(branch(branch(w.Chain[2], "other"), "longer")), trust.Equivocation)
+		wantCode(
+			t,
+			"the next number of another branch",
+			c.accept(branch(branch(w.Chain[2], "other"), "longer")),
+			trust.Equivocation,
+		)
 		c.mustAccept(w.NextNational(nil))
 		c.checkForks("after a later list under the same keys", 2, true)
 
@@ -74,7 +80,12 @@ func TestNationalForkIsKeptAtAnySequence(t *testing.T) {
 		wantCode(t, "a rival under retired keys", c.accept(branch(w.Chain[1], "retired")), trust.Equivocation)
 		c.checkForks("after a rival under retired keys", 3, false)
 		again := consensustest.Must(branch(w.Chain[0], "again").List.Sign(w.NationalKeys[1:]...))
-		wantCode(t, "a rival under the remaining keys", c.accept(consensustest.Must(national.Read(again))), trust.Equivocation)
+		wantCode(
+			t,
+			"a rival under the remaining keys",
+			c.accept(consensustest.Must(national.Read(again))),
+			trust.Equivocation,
+		)
 		c.checkForks("after a rival under the remaining keys", 4, true)
 	})
 }

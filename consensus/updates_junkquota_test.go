@@ -41,7 +41,11 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 		next func(p *consensustest.Province, i int) []byte
 		want trust.RefusalCode
 	}{
-		{"leaves of the thief's own key", func(p *consensustest.Province, i int) []byte { return batch(p, "thief", i) }, trust.UnauthenticatedLeaves},
+		{
+			"leaves of the thief's own key",
+			func(p *consensustest.Province, i int) []byte { return batch(p, "thief", i) },
+			trust.UnauthenticatedLeaves,
+		},
 		{"a signature that does not verify", func(p *consensustest.Province, i int) []byte {
 			signed := batch(p, "", i)
 			signed[len(signed)-1] ^= 1
@@ -56,7 +60,11 @@ func TestLogIsNotFilledWithTheHeadKeyAlone(t *testing.T) {
 			}
 			return consensustest.Must(statuslog.ReadLeaf(p.Leaves[many])).Signed
 		}, trust.UnauthenticatedLeaves},
-		{"batches of a key whose time has ended", func(p *consensustest.Province, i int) []byte { return batch(p, "", many+i) }, ""},
+		{
+			"batches of a key whose time has ended",
+			func(p *consensustest.Province, i int) []byte { return batch(p, "", many+i) },
+			"",
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -40,7 +40,13 @@ func TestLeavesAreMarkedInParts(t *testing.T) {
 		late := consensustest.Key("late")
 		l := p.NextList(nil)
 		for number := range uint64(leaves) {
-			batch := statuslog.Batch{Province: foreign, Authority: consensustest.Police, Number: number + 1, Time: now(), Events: []statuslog.Event{consensustest.Revoked(fmt.Sprint(number))}}
+			batch := statuslog.Batch{
+				Province:  foreign,
+				Authority: consensustest.Police,
+				Number:    number + 1,
+				Time:      now(),
+				Events:    []statuslog.Event{consensustest.Revoked(fmt.Sprint(number))},
+			}
 			p.Append(now(), consensustest.Must(batch.Sign(late)))
 		}
 		p.NextHead(now(), nil)
@@ -89,7 +95,11 @@ func TestLargeLogIsStaged(t *testing.T) {
 		m := c.leader()
 		u := update(p, l, 0)
 		// Stage the start of a log that is never completed.
-		wrong := statuslog.Leaf{Position: 0, Recorded: now(), Signed: p.Batch(1, consensustest.Revoked("wrong"))}.Marshal()
+		wrong := statuslog.Leaf{
+			Position: 0,
+			Recorded: now(),
+			Signed:   p.Batch(1, consensustest.Revoked("wrong")),
+		}.Marshal()
 		piece := u
 		piece.Leaves = [][]byte{wrong}
 		if err := m.StageLeaves(t.Context(), piece); err != nil {

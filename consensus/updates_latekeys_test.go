@@ -21,7 +21,13 @@ func TestLeafCountsOnceItsKeyIsListed(t *testing.T) {
 		late := consensustest.Key("late")
 		l := p.NextList(nil)
 		event := consensustest.Revoked("a")
-		batch := statuslog.Batch{Province: foreign, Authority: consensustest.Police, Number: 1, Time: now(), Events: []statuslog.Event{event}}
+		batch := statuslog.Batch{
+			Province:  foreign,
+			Authority: consensustest.Police,
+			Number:    1,
+			Time:      now(),
+			Events:    []statuslog.Event{event},
+		}
 		p.Append(now(), consensustest.Must(batch.Sign(late)))
 		p.NextHead(now(), nil)
 		m := c.follower()

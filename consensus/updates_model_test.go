@@ -57,7 +57,12 @@ func newModel(t *testing.T) *model {
 	w := consensustest.New()
 	clock := consensustest.Start + 1000
 	m := &model{t: t, lists: map[trust.Digest]bool{}, roots: map[trust.Digest]bool{statuslog.EmptyRoot(): true}}
-	m.verifier = accept.New(accept.Config{Own: own, Pin: w.Chain[0].Digest, Now: func() trust.Time { return clock }, Source: replica.New(Config{Own: own}).Source()})
+	m.verifier = accept.New(accept.Config{
+		Own:    own,
+		Pin:    w.Chain[0].Digest,
+		Now:    func() trust.Time { return clock },
+		Source: replica.New(Config{Own: own}).Source(),
+	})
 	p := w.Provinces[foreign]
 	update := func(name string, h []byte, l *list.Document, size uint64, honest bool) {
 		m.deliveries = append(m.deliveries, delivery{
@@ -154,7 +159,10 @@ func newModel(t *testing.T) *model {
 
 	// Epoch 2 continues after the first leaf. The second leaf is appended again.
 	again := p.Batch(2, consensustest.Revoked("b"))
-	p.Leaves = append(p.Leaves[:1:1], statuslog.Leaf{Position: 1, Recorded: consensustest.Start + 20, Signed: again}.Marshal())
+	p.Leaves = append(
+		p.Leaves[:1:1],
+		statuslog.Leaf{Position: 1, Recorded: consensustest.Start + 20, Signed: again}.Marshal(),
+	)
 	p.Tree = statuslog.NewTree()
 	for _, leaf := range p.Leaves {
 		p.Tree.Append(leaf)
@@ -202,7 +210,11 @@ func (m *model) open(held map[string][]byte) (*store.Store, *state.Machine) {
 }
 
 // step applies every delivery to a state and returns the new successors.
-func (m *model) step(from *modelState, states map[string]*modelState, refused map[trust.RefusalCode]int) (found []*modelState) {
+func (m *model) step(
+	from *modelState,
+	states map[string]*modelState,
+	refused map[trust.RefusalCode]int,
+) (found []*modelState) {
 	m.t.Helper()
 	s, machine := m.open(from.held)
 	defer s.Close()
@@ -312,12 +324,16 @@ func (m *model) check(from, to *modelState, d delivery, err error) {
 	if from.view != nil && from.view.National != nil {
 		a := from.view
 		b := to.view
-		if b.National.Sequence < a.National.Sequence || (b.National.Sequence == a.National.Sequence && b.National.Digest != a.National.Digest) {
+		if b.National.Sequence < a.National.Sequence ||
+			(b.National.Sequence == a.National.Sequence && b.National.Digest != a.National.Digest) {
 			fail("the national list fell, or was replaced under its number")
 		}
 		was := a.Provinces[foreign]
 		is := b.Provinces[foreign]
-		if was.Head != nil && (is.Head == nil || is.Head.Epoch < was.Head.Epoch || (is.Head.Epoch == was.Head.Epoch && is.Head.Sequence < was.Head.Sequence)) {
+		if was.Head != nil &&
+			(is.Head == nil ||
+				is.Head.Epoch < was.Head.Epoch ||
+				(is.Head.Epoch == was.Head.Epoch && is.Head.Sequence < was.Head.Sequence)) {
 			fail("the head was rolled back")
 		}
 		same := is.Entry.Epoch == was.Entry.Epoch
@@ -370,8 +386,9 @@ func TestModelOfAcceptance(t *testing.T) {
 		return
 	}
 	for _, want := range []trust.RefusalCode{
-		trust.NotReady, trust.Rollback, trust.FastForward, trust.FromFuture, trust.WrongEpoch, trust.Equivocation, trust.UnknownKey,
-		trust.ThresholdMissed, trust.DigestMismatch, trust.RootMismatch, trust.Incomplete, trust.NotPinned,
+		trust.NotReady, trust.Rollback, trust.FastForward, trust.FromFuture, trust.WrongEpoch,
+		trust.Equivocation, trust.UnknownKey, trust.ThresholdMissed, trust.DigestMismatch, trust.RootMismatch,
+		trust.Incomplete, trust.NotPinned,
 	} {
 		if refused[want] == 0 {
 			t.Errorf("nothing was ever refused with %s: the model does not reach that rule", want)
@@ -390,7 +407,8 @@ func TestModelOfAcceptance(t *testing.T) {
 		if n := at.view.National; n.Sequence == 2 && n.Operator == "rival" {
 			continue // a cluster that accepted the rival first needs a new pin
 		}
-		ends[strings.Replace(at.key, "contested true", "contested false", 1)] = true // only a change of keys ends a contest
+		// only a change of keys ends a contest
+		ends[strings.Replace(at.key, "contested true", "contested false", 1)] = true
 	}
 	if len(ends) != 1 {
 		t.Errorf("honest deliveries end in %d states, want one: %v", len(ends), ends)

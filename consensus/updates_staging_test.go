@@ -84,9 +84,17 @@ func TestStagedLeavesStay(t *testing.T) {
 		time.Sleep(time.Minute)
 		second := p.NextList(func(l *list.List) {
 			a := &l.Anchors[1]
-			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: consensustest.Key("late").Public()})
+			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{
+				Key: consensustest.Key("late").Public(),
+			})
 		})
-		late := statuslog.Batch{Province: foreign, Authority: consensustest.Police, Number: 21, Time: now(), Events: []statuslog.Event{consensustest.Revoked("late")}}
+		late := statuslog.Batch{
+			Province:  foreign,
+			Authority: consensustest.Police,
+			Number:    21,
+			Time:      now(),
+			Events:    []statuslog.Event{consensustest.Revoked("late")},
+		}
 		p.Append(now(), consensustest.Must(late.Sign(consensustest.Key("late"))))
 		grow(p, 5)
 		p.NextHead(now(), nil)
@@ -101,7 +109,8 @@ func TestStagedLeavesStay(t *testing.T) {
 			checkEvents(t, next, foreign, consensustest.Revoked(handle), 1)
 		}
 		if v := next.View().Provinces[foreign]; v.Log.Size != 26 || v.Staged.Size != 0 || len(v.NotCounting) != 0 {
-			t.Errorf("log of %d leaves, %d staged, %d not counting; want 26, 0, 0", v.Log.Size, v.Staged.Size, len(v.NotCounting))
+			t.Errorf("log of %d leaves, %d staged, %d not counting; want 26, 0, 0",
+				v.Log.Size, v.Staged.Size, len(v.NotCounting))
 		}
 		c.checkEqual()
 	})
@@ -114,7 +123,13 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 		c.begin()
 		p := c.world.Provinces[foreign]
 		first := p.NextList(nil)
-		batch := statuslog.Batch{Province: foreign, Authority: consensustest.Police, Number: 1, Time: now(), Events: []statuslog.Event{consensustest.Revoked("a")}}
+		batch := statuslog.Batch{
+			Province:  foreign,
+			Authority: consensustest.Police,
+			Number:    1,
+			Time:      now(),
+			Events:    []statuslog.Event{consensustest.Revoked("a")},
+		}
 		p.Append(now(), consensustest.Must(batch.Sign(consensustest.Key("late"))))
 		p.NextHead(now(), nil)
 		m := c.leader()
@@ -124,7 +139,9 @@ func TestStagedLeafCountsUnderTheListInForce(t *testing.T) {
 		time.Sleep(time.Minute)
 		second := p.NextList(func(l *list.List) {
 			a := &l.Anchors[1]
-			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{Key: consensustest.Key("late").Public()})
+			a.StatusKeys = append(append([]list.StatusKey{}, a.StatusKeys...), list.StatusKey{
+				Key: consensustest.Key("late").Public(),
+			})
 		})
 		p.NextHead(now(), nil)
 		if err := m.AcceptUpdate(t.Context(), update(p, second, 1)); err != nil {
@@ -172,10 +189,12 @@ func TestHeadWithinWhatIsStaged(t *testing.T) {
 				checkEvents(t, m, foreign, consensustest.Revoked("22"), 0)
 				if recorded < 0 {
 					if v.Staged.Size != 0 {
-						t.Errorf("staged = %d leaves, want none: they are older than the head that lacks them", v.Staged.Size)
+						t.Errorf("staged = %d leaves, want none: they are older than the head that lacks them",
+							v.Staged.Size)
 					}
 					if got := codeOf(m.AcceptUpdate(t.Context(), stretch(u, p, 21, 31))); got != trust.Rollback {
-						t.Errorf("AcceptUpdate(leaves older than the head that lacked them) = %q, want %q", got, trust.Rollback)
+						t.Errorf("AcceptUpdate(leaves older than the head that lacked them) = %q, want %q",
+							got, trust.Rollback)
 					}
 					return
 				}
@@ -206,7 +225,14 @@ func TestStagedLeavesOfAnotherLogAreDeleted(t *testing.T) {
 		other := u
 		other.Leaves = nil
 		for i := range 12 {
-			other.Leaves = append(other.Leaves, statuslog.Leaf{Position: uint64(i), Recorded: now(), Signed: p.Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint("other ", i)))}.Marshal())
+			other.Leaves = append(
+				other.Leaves,
+				statuslog.Leaf{
+					Position: uint64(i),
+					Recorded: now(),
+					Signed:   p.Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint("other ", i))),
+				}.Marshal(),
+			)
 		}
 		if err := m.StageLeaves(t.Context(), other); err != nil {
 			t.Fatal(err)
@@ -258,7 +284,10 @@ func TestSubtreesServed(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range 21 {
-			_, err := m.AppendBatch(t.Context(), c.world.Provinces[own].Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))))
+			_, err := m.AppendBatch(
+				t.Context(),
+				c.world.Provinces[own].Batch(uint64(i+1), consensustest.Revoked(fmt.Sprint(i))),
+			)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -278,10 +307,16 @@ func TestSubtreesServed(t *testing.T) {
 			}
 		}
 		// As much as fits, and a leaf always.
-		for _, tt := range []struct{ max, want int }{{1 << 20, 32}, {len(p.Leaves[0]) * 20, 16}, {len(p.Leaves[0]) * 2, 2}, {1, 1}} {
+		for _, tt := range []struct{ max, want int }{
+			{1 << 20, 32},
+			{len(p.Leaves[0]) * 20, 16},
+			{len(p.Leaves[0]) * 2, 2},
+			{1, 1},
+		} {
 			s, err := m.Subtree(foreign, 45, 5, 0, tt.max)
 			if err != nil || len(s.Leaves) < tt.want/2 || len(s.Leaves) > tt.want {
-				t.Errorf("Subtree(at most %d bytes) = %d leaves, %v; want about %d", tt.max, len(s.Leaves), err, tt.want)
+				t.Errorf("Subtree(at most %d bytes) = %d leaves, %v; want about %d",
+					tt.max, len(s.Leaves), err, tt.want)
 			}
 		}
 	})

@@ -66,7 +66,8 @@ func TestAcceptUpdate(t *testing.T) {
 		checkEvents(t, f, foreign, consensustest.Revoked("b"), 1)
 		v := f.View().Provinces[foreign]
 		if v.Log.Size != 2 || v.Log.Root != p.Tree.Root() || v.Head.Digest != p.Heads[1].Digest {
-			t.Errorf("accepted log %d %s under head %d, want 2 %s under 2", v.Log.Size, v.Log.Root, v.Head.Sequence, p.Tree.Root())
+			t.Errorf("accepted log %d %s under head %d, want 2 %s under 2",
+				v.Log.Size, v.Log.Root, v.Head.Sequence, p.Tree.Root())
 		}
 		leaves, err := f.Leaves(foreign, 0, 100, 1<<20)
 		if err != nil || fmt.Sprint(leaves) != fmt.Sprint(p.Leaves) {
@@ -104,86 +105,154 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			u.Head = nil
 			return u
 		}},
-		{"unknown province", trust.UnknownProvince, func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
-			u.Province = "990000"
-			return u
-		}},
-		{"own province", trust.ForeignProvince, func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
-			u.Province = own
-			return u
-		}},
-		{"head by a stranger", trust.UnknownKey, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-			u.Head = resign(p.Heads[1].Head, stranger)
-			return u
-		}},
-		{"head by a list key", trust.UnknownKey, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-			u.Head = resign(p.Heads[1].Head, p.ListKey())
-			return u
-		}},
-		{"head from the future", trust.FromFuture, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-			h := p.Heads[1].Head
-			h.Issued = now() + 3600
-			u.Head = resign(h, p.HeadKey())
-			return u
-		}},
-		{"head too far ahead", trust.FastForward, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-			h := p.Heads[1].Head
-			h.Sequence = 1 << 40
-			u.Head = resign(h, p.HeadKey())
-			return u
-		}},
-		{"head in another epoch", trust.WrongEpoch, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-			h := p.Heads[1].Head
-			h.Epoch = 2
-			u.Head = resign(h, p.HeadKey())
-			return u
-		}},
-		{"list that the head does not pin", trust.DigestMismatch, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-			u.List = p.Lists[0].Raw
-			return u
-		}},
-		{"list missing", trust.Incomplete, func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
-			u.List = nil
-			return u
-		}},
-		{"list by a stranger", trust.ThresholdMissed, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-			l := p.Lists[1].List
-			u.List = consensustest.Must(l.Sign(stranger))
-			return u
-		}},
-		{"list from the future", trust.FromFuture, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-			l := p.Lists[1].List
-			l.Issued += 3600
-			raw := consensustest.Must(l.Sign(p.ListKey()))
-			h := p.Heads[1].Head
-			h.TrustList.Digest = consensustest.Must(list.Read(raw)).Digest
-			u.List = raw
-			u.Head = resign(h, p.HeadKey())
-			return u
-		}},
-		{"leaf missing", trust.RootMismatch, func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
-			u.Leaves = u.Leaves[:len(u.Leaves)-1]
-			return u
-		}},
-		{"leaf too many", trust.RootMismatch, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-			u.Leaves = append(append([][]byte{}, u.Leaves...), u.Leaves[0])
-			return u
-		}},
-		{"leaf changed", trust.RootMismatch, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-			leaf := statuslog.Leaf{Position: 1, Recorded: now(), Signed: p.Batch(2, consensustest.Revoked("other"))}
-			u.Leaves = [][]byte{leaf.Marshal()}
-			return u
-		}},
-		{"gap before the leaves", trust.Incomplete, func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
-			u.From = 2
-			return u
-		}},
-		{"leaf older than the head that lacked it", trust.Rollback, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-			return withLeaf(p, u, p.Heads[0].Issued-1)
-		}},
-		{"leaf younger than its head", trust.FromFuture, func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
-			return withLeaf(p, u, p.Heads[1].Issued+1)
-		}},
+		{
+			"unknown province",
+			trust.UnknownProvince,
+			func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
+				u.Province = "990000"
+				return u
+			},
+		},
+		{
+			"own province",
+			trust.ForeignProvince,
+			func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
+				u.Province = own
+				return u
+			},
+		},
+		{
+			"head by a stranger",
+			trust.UnknownKey,
+			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+				u.Head = resign(p.Heads[1].Head, stranger)
+				return u
+			},
+		},
+		{
+			"head by a list key",
+			trust.UnknownKey,
+			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+				u.Head = resign(p.Heads[1].Head, p.ListKey())
+				return u
+			},
+		},
+		{
+			"head from the future",
+			trust.FromFuture,
+			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+				h := p.Heads[1].Head
+				h.Issued = now() + 3600
+				u.Head = resign(h, p.HeadKey())
+				return u
+			},
+		},
+		{
+			"head too far ahead",
+			trust.FastForward,
+			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+				h := p.Heads[1].Head
+				h.Sequence = 1 << 40
+				u.Head = resign(h, p.HeadKey())
+				return u
+			},
+		},
+		{
+			"head in another epoch",
+			trust.WrongEpoch,
+			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+				h := p.Heads[1].Head
+				h.Epoch = 2
+				u.Head = resign(h, p.HeadKey())
+				return u
+			},
+		},
+		{
+			"list that the head does not pin",
+			trust.DigestMismatch,
+			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+				u.List = p.Lists[0].Raw
+				return u
+			},
+		},
+		{
+			"list missing",
+			trust.Incomplete,
+			func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
+				u.List = nil
+				return u
+			},
+		},
+		{
+			"list by a stranger",
+			trust.ThresholdMissed,
+			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+				l := p.Lists[1].List
+				u.List = consensustest.Must(l.Sign(stranger))
+				return u
+			},
+		},
+		{
+			"list from the future",
+			trust.FromFuture,
+			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+				l := p.Lists[1].List
+				l.Issued += 3600
+				raw := consensustest.Must(l.Sign(p.ListKey()))
+				h := p.Heads[1].Head
+				h.TrustList.Digest = consensustest.Must(list.Read(raw)).Digest
+				u.List = raw
+				u.Head = resign(h, p.HeadKey())
+				return u
+			},
+		},
+		{
+			"leaf missing",
+			trust.RootMismatch,
+			func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
+				u.Leaves = u.Leaves[:len(u.Leaves)-1]
+				return u
+			},
+		},
+		{
+			"leaf too many",
+			trust.RootMismatch,
+			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+				u.Leaves = append(append([][]byte{}, u.Leaves...), u.Leaves[0])
+				return u
+			},
+		},
+		{
+			"leaf changed",
+			trust.RootMismatch,
+			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+				leaf := statuslog.Leaf{Position: 1, Recorded: now(), Signed: p.Batch(2, consensustest.Revoked("other"))}
+				u.Leaves = [][]byte{leaf.Marshal()}
+				return u
+			},
+		},
+		{
+			"gap before the leaves",
+			trust.Incomplete,
+			func(_ *cluster, _ *consensustest.Province, u registry.Update) registry.Update {
+				u.From = 2
+				return u
+			},
+		},
+		{
+			"leaf older than the head that lacked it",
+			trust.Rollback,
+			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+				return withLeaf(p, u, p.Heads[0].Issued-1)
+			},
+		},
+		{
+			"leaf younger than its head",
+			trust.FromFuture,
+			func(_ *cluster, p *consensustest.Province, u registry.Update) registry.Update {
+				return withLeaf(p, u, p.Heads[1].Issued+1)
+			},
+		},
 	}
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
@@ -208,14 +277,19 @@ func TestAcceptUpdateRefuses(t *testing.T) {
 			}
 			v := m.View().Provinces[foreign]
 			if v.Head.Sequence != 1 || v.Log.Size != 1 || v.List.Digest != first.Digest {
-				t.Fatalf("after AcceptUpdate(%s): head %d, log %d, list %d; want 1, 1, 1", tc.name, v.Head.Sequence, v.Log.Size, v.List.Number)
+				t.Fatalf("after AcceptUpdate(%s): head %d, log %d, list %d; want 1, 1, 1",
+					tc.name, v.Head.Sequence, v.Log.Size, v.List.Number)
 			}
 			checkEvents(t, m, foreign, consensustest.Revoked("other"), 0)
 		}
 		if err := m.AcceptUpdate(t.Context(), good); err != nil {
 			t.Fatal(err)
 		}
-		got := codeOf(m.AcceptUpdate(t.Context(), registry.Update{Province: foreign, Head: p.Heads[0].Raw, List: first.Raw}))
+		got := codeOf(m.AcceptUpdate(t.Context(), registry.Update{
+			Province: foreign,
+			Head:     p.Heads[0].Raw,
+			List:     first.Raw,
+		}))
 		if got != trust.Rollback {
 			t.Errorf("AcceptUpdate(the head before) = %q, want %q", got, trust.Rollback)
 		}
@@ -257,7 +331,8 @@ func TestEquivocationIsKept(t *testing.T) {
 		}
 		p.NextHead(now(), nil)
 		if got := codeOf(m.AcceptUpdate(t.Context(), update(p, nil, 0))); got != trust.Equivocation {
-			t.Errorf("AcceptUpdate(head 2 of a province that contradicted itself) = %q, want %q", got, trust.Equivocation)
+			t.Errorf("AcceptUpdate(head 2 of a province that contradicted itself) = %q, want %q",
+				got, trust.Equivocation)
 		}
 		c.checkEqual()
 		for _, m := range c.nodes {
@@ -309,7 +384,13 @@ func TestWritesAreRefused(t *testing.T) {
 		}
 		c.begin()
 		batch := func(by *sm2sig.PrivateKey, change func(*statuslog.Batch)) []byte {
-			b := statuslog.Batch{Province: own, Authority: consensustest.Police, Number: 1, Time: now(), Events: []statuslog.Event{consensustest.Revoked("a")}}
+			b := statuslog.Batch{
+				Province:  own,
+				Authority: consensustest.Police,
+				Number:    1,
+				Time:      now(),
+				Events:    []statuslog.Event{consensustest.Revoked("a")},
+			}
 			change(&b)
 			return consensustest.Must(b.Sign(by))
 		}
@@ -319,16 +400,42 @@ func TestWritesAreRefused(t *testing.T) {
 			signed []byte
 			want   trust.RefusalCode
 		}{
-			"nonsense":              {[]byte("x"), trust.Malformed},
-			"bit flipped":           {flipped, trust.BadSignature},
-			"unlisted key":          {batch(consensustest.Key("stranger"), func(*statuslog.Batch) {}), trust.UnknownKey},
-			"operator for police":   {batch(p.OperatorKey(), func(b *statuslog.Batch) { b.Operator = true }), trust.UnknownKey},
-			"police for labour":     {batch(p.StatusKey(), func(b *statuslog.Batch) { b.Authority = consensustest.Labour }), trust.UnknownKey},
-			"unknown authority":     {batch(p.StatusKey(), func(b *statuslog.Batch) { b.Authority = "11310000MB0000000X" }), trust.UnknownAuthority},
-			"another province":      {c.world.Provinces[foreign].Batch(1, consensustest.Revoked("a")), trust.ForeignProvince},
-			"from the future":       {batch(p.StatusKey(), func(b *statuslog.Batch) { b.Time = now() + 3600 }), trust.FromFuture},
-			"number 2 first":        {batch(p.StatusKey(), func(b *statuslog.Batch) { b.Number = 2 }), trust.WrongNumber},
-			"corrects what is none": {batch(p.StatusKey(), func(b *statuslog.Batch) { b.Events[0].Corrects = &statuslog.EventRef{Position: 9} }), trust.Malformed},
+			"nonsense":    {[]byte("x"), trust.Malformed},
+			"bit flipped": {flipped, trust.BadSignature},
+			"unlisted key": {
+				batch(consensustest.Key("stranger"), func(*statuslog.Batch) {}),
+				trust.UnknownKey,
+			},
+			"operator for police": {
+				batch(p.OperatorKey(), func(b *statuslog.Batch) { b.Operator = true }),
+				trust.UnknownKey,
+			},
+			"police for labour": {
+				batch(p.StatusKey(), func(b *statuslog.Batch) { b.Authority = consensustest.Labour }),
+				trust.UnknownKey,
+			},
+			"unknown authority": {
+				batch(p.StatusKey(), func(b *statuslog.Batch) { b.Authority = "11310000MB0000000X" }),
+				trust.UnknownAuthority,
+			},
+			"another province": {
+				c.world.Provinces[foreign].Batch(1, consensustest.Revoked("a")),
+				trust.ForeignProvince,
+			},
+			"from the future": {
+				batch(p.StatusKey(), func(b *statuslog.Batch) { b.Time = now() + 3600 }),
+				trust.FromFuture,
+			},
+			"number 2 first": {
+				batch(p.StatusKey(), func(b *statuslog.Batch) { b.Number = 2 }),
+				trust.WrongNumber,
+			},
+			"corrects what is none": {
+				batch(p.StatusKey(), func(b *statuslog.Batch) {
+					b.Events[0].Corrects = &statuslog.EventRef{Position: 9}
+				}),
+				trust.Malformed,
+			},
 		} {
 			if _, err := m.AppendBatch(t.Context(), tc.signed); codeOf(err) != tc.want {
 				t.Errorf("AppendBatch(%s) = %v, want %s", name, err, tc.want)
@@ -389,7 +496,8 @@ func TestOlderListIsRefused(t *testing.T) {
 			time.Sleep(time.Minute)
 		}
 		p.NextHead(now(), func(h *head.Head) { h.TrustList = p.Heads[0].TrustList })
-		if err := m.AcceptUpdate(t.Context(), update(p, p.Lists[0], 0)); codeOf(err) != trust.Equivocation { // it contradicts the head before
+		// it contradicts the head before
+		if err := m.AcceptUpdate(t.Context(), update(p, p.Lists[0], 0)); codeOf(err) != trust.Equivocation {
 			t.Errorf("AcceptUpdate(a new head that pins the list before) = %v, want %s", err, trust.Equivocation)
 		}
 		for _, code := range []trust.Province{own, foreign} {

@@ -28,13 +28,26 @@ func checkDoubts(t *testing.T, m *node, handles ...string) {
 		}
 	}
 	for _, handle := range handles {
-		note("Events", consensustest.Must(d.Events(foreign, "", statuslog.KindCredential, consensustest.Revoked(handle).Subject)))
+		note(
+			"Events",
+			consensustest.Must(d.Events(foreign, "", statuslog.KindCredential, consensustest.Revoked(handle).Subject)),
+		)
 	}
-	all := d.Subjects(foreign, statuslog.KindCredential, trust.Subject{}, func(_ trust.Subject, entries []statuslog.Entry) error {
-		note("Subjects", entries)
-		return nil
-	})
-	survey := state.NewCredentialScan(p).Continue(d.Store(), p, func(_, _ int) error { return nil }, func(entries []statuslog.Entry) { note("Survey", entries) })
+	all := d.Subjects(
+		foreign,
+		statuslog.KindCredential,
+		trust.Subject{},
+		func(_ trust.Subject, entries []statuslog.Entry) error {
+			note("Subjects", entries)
+			return nil
+		},
+	)
+	survey := state.NewCredentialScan(p).Continue(
+		d.Store(),
+		p,
+		func(_, _ int) error { return nil },
+		func(entries []statuslog.Entry) { note("Survey", entries) },
+	)
 	n, err := state.CountDoubts(consensustest.Must(d.Database()), p, t.Context().Err)
 	if all != nil || survey != nil || err != nil || n != len(handles)+1 {
 		t.Errorf("CountDoubts() = %d, errors %v, %v, %v; want %d", n, all, survey, err, len(handles)+1)
@@ -68,7 +81,16 @@ func TestTruncatedRevocationsStayInDoubt(t *testing.T) {
 				again := p.Batch(2, consensustest.Revoked("again"))
 				p.Append(ago, kept)
 				p.Append(ago, again)
-				p.Append(ago, p.Batch(3, suspended("lifted"), suspended("disowned"), consensustest.Revoked("lost"), consensustest.Revoked("overruled")))
+				p.Append(
+					ago,
+					p.Batch(
+						3,
+						suspended("lifted"),
+						suspended("disowned"),
+						consensustest.Revoked("lost"),
+						consensustest.Revoked("overruled"),
+					),
+				)
 				overruled := consensustest.Revoked("overruled")
 				overruled.Status = statuslog.StatusValid
 				renewed := lifted("linked")

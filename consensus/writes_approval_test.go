@@ -29,10 +29,16 @@ type office struct {
 func withOffice(t *testing.T, test func(office)) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(16*time.Hour - time.Minute) // a minute before midnight in Beijing
-		c := startCluster(t, 3, func(cfg *Config) { cfg.OfficerOf = func(token string) state.Officer { return officers[token] } })
+		c := startCluster(t, 3, func(cfg *Config) {
+			cfg.OfficerOf = func(token string) state.Officer { return officers[token] }
+		})
 		c.begin()
 		o := office{t, c.follower().Registry}
-		o.want("publishing the rule", o.PublishList(t.Context(), c.world.Provinces[own].NextList(func(l *list.List) { l.ApprovalAbove = 3 }).Raw), "")
+		o.want(
+			"publishing the rule",
+			o.PublishList(t.Context(), c.world.Provinces[own].NextList(func(l *list.List) { l.ApprovalAbove = 3 }).Raw),
+			"",
+		)
 		test(o)
 		c.settle()
 		c.checkEqual()
@@ -41,7 +47,11 @@ func withOffice(t *testing.T, test func(office)) {
 
 func changes(status statuslog.Status, subjects ...byte) (events []statuslog.Event) {
 	for _, s := range subjects {
-		events = append(events, statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{s}, Status: status})
+		events = append(events, statuslog.Event{
+			Kind:    statuslog.KindCredential,
+			Subject: trust.Subject{s},
+			Status:  status,
+		})
 	}
 	return events
 }
@@ -65,7 +75,12 @@ func (o office) propose(events []statuslog.Event) trust.Digest {
 }
 
 func (o office) approve(id trust.Digest, token, claimed string) error {
-	return o.DecideProposal(WithAccess(o.Context(), token), &state.DecideProposal{Authority: consensustest.Labour, Officer: officers[claimed], ID: id, Status: state.ProposalApproved})
+	return o.DecideProposal(WithAccess(o.Context(), token), &state.DecideProposal{
+		Authority: consensustest.Labour,
+		Officer:   officers[claimed],
+		ID:        id,
+		Status:    state.ProposalApproved,
+	})
 }
 
 func (o office) wantStage(id trust.Digest, want state.ProposalStatus) {

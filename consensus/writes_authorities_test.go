@@ -46,7 +46,8 @@ func TestEventsOfOneAuthority(t *testing.T) {
 				}
 			}
 			if err != nil || len(entries) != n || fmt.Sprint(positions) != fmt.Sprint(want) {
-				t.Errorf("Events(%q) = %d events of %v, %v, want %d of %v", authority, len(entries), positions, err, n, want)
+				t.Errorf("Events(%q) = %d events of %v, %v, want %d of %v",
+					authority, len(entries), positions, err, n, want)
 			}
 		}
 		check(consensustest.Police, []uint64{0, 2}, 2) // an overflow and the last event

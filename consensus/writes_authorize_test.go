@@ -48,18 +48,43 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 			want  trust.RefusalCode
 		}{
 			{"events for the operator to sign, without a token", signAs, "", trust.BadToken},
-			{"events of one authority with the token of another", signAs, "token of " + consensustest.Police, trust.BadToken},
+			{
+				"events of one authority with the token of another",
+				signAs,
+				"token of " + consensustest.Police,
+				trust.BadToken,
+			},
 			{"an issuer heartbeat without a token", heartbeat, "", trust.BadToken},
 			{"a join token", members.AddToken{Token: trust.Digest{1}, Expires: now() + 60}, "", trust.BadToken},
 			{"the removal of a node", removal, "", trust.BadToken},
-			{"the removal of a node, with an authority's token", removal, "token of " + consensustest.Labour, trust.BadToken},
-			{"a node that joins without a join token", members.Join{Member: NewMember{ID: "n9", Address: "n9:1"}}, "", trust.BadToken},
+			{
+				"the removal of a node, with an authority's token",
+				removal,
+				"token of " + consensustest.Labour,
+				trust.BadToken,
+			},
+			{
+				"a node that joins without a join token",
+				members.Join{Member: NewMember{ID: "n9", Address: "n9:1"}},
+				"",
+				trust.BadToken,
+			},
 			{"a batch that its authority did not sign", accept.Batch{Raw: forged}, "", trust.BadSignature},
 			{"a trust list of another province", accept.List{Raw: forgedList}, "", trust.ForeignProvince},
-			{"leaves of another province, without its head", accept.Leaves{Province: foreign, Leaves: [][]byte{{1}}}, "", trust.Malformed},
+			{
+				"leaves of another province, without its head",
+				accept.Leaves{Province: foreign, Leaves: [][]byte{{1}}},
+				"",
+				trust.Malformed,
+			},
 			{"a request without its trust list", accept.List{}, "", trust.Malformed},
 			{"a request without national lists", accept.National{}, "", trust.Malformed},
-			{"a request without events", leader.Events{Authority: consensustest.Labour, Events: nil}, "token of " + consensustest.Labour, trust.Malformed},
+			{
+				"a request without events",
+				leader.Events{Authority: consensustest.Labour, Events: nil},
+				"token of " + consensustest.Labour,
+				trust.Malformed,
+			},
 			{"an oversized note", state.ClaimNote{Value: make([]byte, 2*state.MaxNoteBytes)}, "", trust.Malformed},
 		} {
 			reply, err := forwardOnce(WithAccess(t.Context(), test.token), liar.core.Calls(), target.id, test.q)
@@ -74,11 +99,14 @@ func TestLeaderTrustsNoForwardingNode(t *testing.T) {
 		rawHeartbeat := consensustest.Must(transport.Marshal(heartbeat))
 		command := consensustest.Must(state.Encode(&state.AppendBatches{Now: now(), Batches: [][]byte{forged}}))
 		for name, e := range map[string]envelope{
-			"an issuer heartbeat disguised as a join":         {Number: numberOf(members.Join{}), Body: rawHeartbeat},
-			"an issuer heartbeat disguised as a registration": {Number: numberOf(members.Register{}), Body: rawHeartbeat},
-			"a ready-made command":                            {Number: numberOf(accept.Batch{}), Body: command},
-			"an unknown request":                              {Number: 99, Body: rawHeartbeat},
-			"nothing at all":                                  {},
+			"an issuer heartbeat disguised as a join": {Number: numberOf(members.Join{}), Body: rawHeartbeat},
+			"an issuer heartbeat disguised as a registration": {
+				Number: numberOf(members.Register{}),
+				Body:   rawHeartbeat,
+			},
+			"a ready-made command": {Number: numberOf(accept.Batch{}), Body: command},
+			"an unknown request":   {Number: 99, Body: rawHeartbeat},
+			"nothing at all":       {},
 		} {
 			raw := consensustest.Must(transport.Marshal(e))
 			_, err := target.core.Calls().Table().Serve(t.Context(), liar.id, callForward, raw)

@@ -19,9 +19,22 @@ func TestCRLRollback(t *testing.T) {
 		now := trust.TimeOf(time.Now())
 		ca := trust.Subject{0xca}
 		crl := func(number, content string, made trust.Time) statuslog.Event {
-			return statuslog.Event{Kind: statuslog.KindCRL, Subject: ca, Status: statuslog.StatusValid, SourceCode: number, Reason: content, Effective: made, Expires: now + 1000}
+			return statuslog.Event{
+				Kind:       statuslog.KindCRL,
+				Subject:    ca,
+				Status:     statuslog.StatusValid,
+				SourceCode: number,
+				Reason:     content,
+				Effective:  made,
+				Expires:    now + 1000,
+			}
 		}
-		certificate := statuslog.Event{Kind: statuslog.KindCertificate, Subject: trust.Subject{1}, Status: statuslog.StatusSuspended, Effective: now}
+		certificate := statuslog.Event{
+			Kind:      statuslog.KindCertificate,
+			Subject:   trust.Subject{1},
+			Status:    statuslog.StatusSuspended,
+			Effective: now,
+		}
 		lifted := certificate
 		lifted.Status = statuslog.StatusValid
 		lifted.Effective = now + 1
@@ -39,7 +52,11 @@ func TestCRLRollback(t *testing.T) {
 			{"a lower number", []statuslog.Event{crl("9", "a", now-100)}, trust.Rollback},
 			{"an earlier time", []statuslog.Event{crl("11", "c", now-51)}, trust.Rollback},
 			{"another list with the number", []statuslog.Event{crl("10", "c", now-50)}, trust.Equivocation},
-			{"two that go back within one batch", []statuslog.Event{crl("12", "d", now-40), crl("11", "c", now-41)}, trust.Rollback},
+			{
+				"two that go back within one batch",
+				[]statuslog.Event{crl("12", "d", now-40), crl("11", "c", now-41)},
+				trust.Rollback,
+			},
 			{"the one after that", []statuslog.Event{crl("11", "c", now-50)}, ""},
 		} {
 			_, err := m.AppendEvents(t.Context(), statuslog.CRLAuthority, step.events)
@@ -67,12 +84,22 @@ func TestCRLRollback(t *testing.T) {
 		}
 		var subjects []trust.Subject
 		var events []int
-		err = d.Subjects(own, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, entries []statuslog.Entry) error {
-			subjects = append(subjects, s)
-			events = append(events, len(entries))
-			return nil
-		})
-		if err != nil || len(subjects) != 2 || subjects[0] != certificate.Subject || subjects[1] != second.Subject || events[0] != 2 || events[1] != 1 {
+		err = d.Subjects(
+			own,
+			statuslog.KindCertificate,
+			trust.Subject{},
+			func(s trust.Subject, entries []statuslog.Entry) error {
+				subjects = append(subjects, s)
+				events = append(events, len(entries))
+				return nil
+			},
+		)
+		if err != nil ||
+			len(subjects) != 2 ||
+			subjects[0] != certificate.Subject ||
+			subjects[1] != second.Subject ||
+			events[0] != 2 ||
+			events[1] != 1 {
 			t.Errorf("Subjects = %v with %v events, %v, want two with 2 and 1", subjects, events, err)
 		}
 	})

@@ -19,7 +19,14 @@ func TestDisputes(t *testing.T) {
 		p := c.world.Provinces[foreign]
 		e := statuslog.DisputeEvent(trust.Subject{1}, true)
 		e.Effective = now()
-		b := statuslog.Batch{Province: foreign, Authority: statuslog.DisputeAuthority, Number: 1, Time: now(), Operator: true, Events: []statuslog.Event{e}}
+		b := statuslog.Batch{
+			Province:  foreign,
+			Authority: statuslog.DisputeAuthority,
+			Number:    1,
+			Time:      now(),
+			Operator:  true,
+			Events:    []statuslog.Event{e},
+		}
 		l := p.NextList(nil)
 		p.Append(now(), consensustest.Must(b.Sign(p.OperatorKey())))
 		p.NextHead(now(), nil)

@@ -17,7 +17,9 @@ func TestLeaderEvaluatesLists(t *testing.T) {
 		c.begin()
 		f := c.follower()
 		c.eventually("the first list", func() bool { return holdsList(f) })
-		next := c.world.Provinces[own].NextList(func(l *list.List) { l.Anchors[1].CredentialTypes = []string{"another"} })
+		next := c.world.Provinces[own].NextList(func(l *list.List) {
+			l.Anchors[1].CredentialTypes = []string{"another"}
+		})
 		if err := f.PublishList(t.Context(), next.Raw); err != nil {
 			t.Fatal(err)
 		}
@@ -71,8 +73,12 @@ func TestNationalListBringsFindings(t *testing.T) {
 		})
 		for _, m := range c.nodes {
 			held := m.View().Provinces[own].List
-			if held.Counting != 0 || held.Refused != before.Counting || len(held.Evaluated().Anchors) != 0 || held.Damage() != nil {
-				t.Errorf("on %s %d anchors count, want none: the province may not grant their types any more", m.id, held.Counting)
+			if held.Counting != 0 ||
+				held.Refused != before.Counting ||
+				len(held.Evaluated().Anchors) != 0 ||
+				held.Damage() != nil {
+				t.Errorf("on %s %d anchors count, want none: the province may not grant their types any more",
+					m.id, held.Counting)
 			}
 		}
 	})

@@ -21,7 +21,11 @@ func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
 		last  error
 		want  bool
 	}{
-		{notReady, nil, true}, {notReady, state.ErrNoLeader, true}, {notReady, unknown, false}, {wrongNumber, unknown, true}, {state.Reply{Index: 7}, unknown, true},
+		{notReady, nil, true},
+		{notReady, state.ErrNoLeader, true},
+		{notReady, unknown, false},
+		{wrongNumber, unknown, true},
+		{state.Reply{Index: 7}, unknown, true},
 	} {
 		if got := conclusive(test.reply, test.last); got != test.want {
 			t.Errorf("conclusive(%+v, after %v) = %v, want %v", test.reply, test.last, got, test.want)
@@ -32,7 +36,10 @@ func TestRefusalAfterAnUnknownOutcome(t *testing.T) {
 func FuzzForwarded(f *testing.F) {
 	for _, s := range sampleRequests {
 		row := consensustest.Must(rowOf(s.q))
-		f.Add(consensustest.Must(transport.Marshal(envelope{Number: row.number, Body: consensustest.Must(transport.Marshal(s.q))})))
+		f.Add(consensustest.Must(transport.Marshal(envelope{
+			Number: row.number,
+			Body:   consensustest.Must(transport.Marshal(s.q)),
+		})))
 	}
 	closed := closedRegistry(Config{})
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -28,8 +28,18 @@ func TestHeadsFollowOverdueHeartbeats(t *testing.T) {
 		}).Raw), "")
 		c.settle()
 		sign := func() {
-			s := statuslog.Heartbeat{Version: 1, Province: own, Authority: consensustest.Police, Generation: o.View().Provinces[own].OwnHeartbeats[0].Generation, Time: trust.TimeOf(time.Now())}
-			o.want("an issuer heartbeat", o.RecordSignedHeartbeat(t.Context(), consensustest.Must(s.Sign(province.Authorities[0].StatusKey))), "")
+			s := statuslog.Heartbeat{
+				Version:    1,
+				Province:   own,
+				Authority:  consensustest.Police,
+				Generation: o.View().Provinces[own].OwnHeartbeats[0].Generation,
+				Time:       trust.TimeOf(time.Now()),
+			}
+			o.want(
+				"an issuer heartbeat",
+				o.RecordSignedHeartbeat(t.Context(), consensustest.Must(s.Sign(province.Authorities[0].StatusKey))),
+				"",
+			)
 		}
 		start := o.View().Provinces[own].Head.Sequence
 		wantAfter := func(wait time.Duration, heads uint64, overdue bool) {

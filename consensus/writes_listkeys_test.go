@@ -46,7 +46,9 @@ func TestDroppedListKeys(t *testing.T) {
 		c.world.NextNational(func(n *national.List) {
 			for i := range n.Provinces {
 				if n.Provinces[i].Code == foreign {
-					n.Provinces[i].ListKeys = []national.Key{consensustest.Must(national.NewKey(other, national.RoleList, foreign))}
+					n.Provinces[i].ListKeys = []national.Key{
+						consensustest.Must(national.NewKey(other, national.RoleList, foreign)),
+					}
 				}
 			}
 		})
@@ -84,7 +86,12 @@ func TestDroppedListKeys(t *testing.T) {
 		p.NextList(nil) // by the old key
 		time.Sleep(time.Second)
 		p.NextHead(now(), nil)
-		wantCode(t, "a list by the old key", c.leader().AcceptUpdate(t.Context(), update(p, p.Lists[len(p.Lists)-1], 2)), trust.ThresholdMissed)
+		wantCode(
+			t,
+			"a list by the old key",
+			c.leader().AcceptUpdate(t.Context(), update(p, p.Lists[len(p.Lists)-1], 2)),
+			trust.ThresholdMissed,
+		)
 	})
 }
 
@@ -93,10 +100,15 @@ func TestDroppedListKeys(t *testing.T) {
 func TestCompleteCopyFixesAList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
-		second := map[trust.Province]*sm2sig.PrivateKey{own: consensustest.Key("own second"), foreign: consensustest.Key("foreign second")}
+		second := map[trust.Province]*sm2sig.PrivateKey{
+			own:     consensustest.Key("own second"),
+			foreign: consensustest.Key("foreign second"),
+		}
 		signedBy := func(code trust.Province, keys ...*sm2sig.PrivateKey) {
 			c.world.NextNational(func(n *national.List) {
-				p := &n.Provinces[slices.IndexFunc(n.Provinces, func(p national.Province) bool { return p.Code == code })]
+				p := &n.Provinces[slices.IndexFunc(n.Provinces, func(p national.Province) bool {
+					return p.Code == code
+				})]
 				p.ListKeys = nil
 				for _, k := range keys {
 					p.ListKeys = append(p.ListKeys, consensustest.Must(national.NewKey(k, national.RoleList, code)))
@@ -107,7 +119,9 @@ func TestCompleteCopyFixesAList(t *testing.T) {
 		for code, key := range second {
 			p := c.world.Provinces[code]
 			signedBy(code, p.ListKey(), key)
-			complete[code] = consensustest.Must(list.Read(consensustest.Must(p.NextList(nil).List.Sign(p.ListKey(), key))))
+			complete[code] = consensustest.Must(
+				list.Read(consensustest.Must(p.NextList(nil).List.Sign(p.ListKey(), key))),
+			)
 		}
 		m := c.leader()
 		accept := func() {

@@ -135,12 +135,19 @@ func TestOperatorEventsAreMerged(t *testing.T) {
 			if i == 40 {
 				want = 0
 			}
-			entries, err := d.Events(own, "", statuslog.KindCredential, consensustest.Revoked(fmt.Sprint("operated ", i)).Subject)
+			entries, err := d.Events(
+				own,
+				"",
+				statuslog.KindCredential,
+				consensustest.Revoked(fmt.Sprint("operated ", i)).Subject,
+			)
 			if err != nil || len(entries) != want {
 				t.Errorf("events of writer %d = %d, %v, want %d", i, len(entries), err, want)
 			}
 		}
-		_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{consensustest.Revoked("one more")})
+		_, err := m.AppendEvents(t.Context(), consensustest.Labour, []statuslog.Event{
+			consensustest.Revoked("one more"),
+		})
 		if err != nil {
 			t.Errorf("AppendEvents() after them = %v", err)
 		}
@@ -195,7 +202,8 @@ func TestQueueIsBounded(t *testing.T) {
 		}
 		group.Wait()
 		if unknown != batchLanes || late != 10 || atOnce != 40-10-batchLanes {
-			t.Errorf("%d under way, %d gave up waiting, %d turned away; want %d, 10, %d", unknown, late, atOnce, batchLanes, 40-10-batchLanes)
+			t.Errorf("%d under way, %d gave up waiting, %d turned away; want %d, 10, %d",
+				unknown, late, atOnce, batchLanes, 40-10-batchLanes)
 		}
 		for _, o := range c.nodes {
 			c.join(o)

@@ -103,8 +103,19 @@ func TestAppendOnce(t *testing.T) {
 		}
 		// A leader that did not know of the key when it signed learns it from the state.
 		leader := c.leader()
-		batch := statuslog.Batch{Province: own, Authority: consensustest.Labour, Number: 3, Time: now(), Operator: true, Events: []statuslog.Event{consensustest.Revoked("a")}}
-		command := &state.AppendEvents{Now: now(), Signed: consensustest.Must(batch.Sign(leader.cfg.OperatorKey)), Parts: []state.Part{{Key: key, Count: 1}}}
+		batch := statuslog.Batch{
+			Province:  own,
+			Authority: consensustest.Labour,
+			Number:    3,
+			Time:      now(),
+			Operator:  true,
+			Events:    []statuslog.Event{consensustest.Revoked("a")},
+		}
+		command := &state.AppendEvents{
+			Now:    now(),
+			Signed: consensustest.Must(batch.Sign(leader.cfg.OperatorKey)),
+			Parts:  []state.Part{{Key: key, Count: 1}},
+		}
 		reply, err := leader.leader.Proposer.Propose(t.Context(), command)
 		if err != nil || reply.Outcome != state.Stale {
 			t.Errorf("proposing under a used key = %+v, %v, want it answered as moved", reply, err)
@@ -174,7 +185,8 @@ func TestOnceMerged(t *testing.T) {
 			}
 		}
 		if len(batches) > writers/4 || uint64(len(batches)) != c.nodes[0].View().Provinces[own].Log.Size {
-			t.Errorf("receipts name %d batches, the log has %d; want few", len(batches), c.nodes[0].View().Provinces[own].Log.Size)
+			t.Errorf("receipts name %d batches, the log has %d; want few",
+				len(batches), c.nodes[0].View().Provinces[own].Log.Size)
 		}
 		c.checkEqual()
 	})
@@ -276,7 +288,10 @@ func TestOnceSurvives(t *testing.T) {
 			t.Fatal(err)
 		}
 		for n := range uint64(30) {
-			_, err := c.leader().AppendBatch(t.Context(), c.world.Provinces[own].Batch(n+1, consensustest.Revoked(fmt.Sprint(n))))
+			_, err := c.leader().AppendBatch(
+				t.Context(),
+				c.world.Provinces[own].Batch(n+1, consensustest.Revoked(fmt.Sprint(n))),
+			)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -310,7 +325,10 @@ func TestOnceSurvives(t *testing.T) {
 		saved := backupOf(t, m)
 		c.stop(m)
 		m.logs = raft.NewInmemStore()
-		_, err = repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{Force: true, NoOtherProvince: true})
+		_, err = repair.Restore(c.config(m), bytes.NewReader(saved), repair.RestoreOptions{
+			Force:           true,
+			NoOtherProvince: true,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

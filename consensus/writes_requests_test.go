@@ -152,7 +152,10 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 	withoutTokens := closedRegistry(cfg)
 	permitTestTokens(&cfg)
 	r := closedRegistry(cfg)
-	r.peers = members.OpenPeers(r.core, members.PeersConfig{Config: r.cfg, Data: consensustest.Must(replica.Claim(r.cfg))})
+	r.peers = members.OpenPeers(r.core, members.PeersConfig{
+		Config: r.cfg,
+		Data:   consensustest.Must(replica.Claim(r.cfg)),
+	})
 	consensustest.Must(r.peers.Listen()) // without a port no data directory is checked
 	defer r.peers.Disconnect()
 	withoutTokens.peers = r.peers
@@ -174,7 +177,8 @@ func TestEveryRowChecksItsSender(t *testing.T) {
 				t.Errorf("%T%+[1]v with the token %q: accepted = %v, want %v", s.q, token, got, want)
 			}
 			if got, want := accepts(withoutTokens, token, s.q), slices.Contains(s.tokens, noToken); got != want {
-				t.Errorf("%T%+[1]v with the token %q, on a leader without tokens: accepted = %v, want %v", s.q, token, got, want)
+				t.Errorf("%T%+[1]v with the token %q, on a leader without tokens: accepted = %v, want %v",
+					s.q, token, got, want)
 			}
 		}
 		if got := row.idempotent(s.q); got != s.idempotent {

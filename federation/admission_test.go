@@ -39,7 +39,11 @@ func TestAdmission(t *testing.T) {
 		Number:     1,
 		Issued:     1,
 		NextUpdate: 2,
-		Peers:      []national.Peer{{ID: day.String()}, {ID: ids[gd].String()}, {ID: ids[zj].String(), Addrs: []string{"/ip4/10.3.3.3/tcp/1"}}},
+		Peers: []national.Peer{
+			{ID: day.String()},
+			{ID: ids[gd].String()},
+			{ID: ids[zj].String(), Addrs: []string{"/ip4/10.3.3.3/tcp/1"}},
+		},
 	}).Sign(key(string(zj) + " list")))))
 	reg.change(zj, func(p *registry.Province) { p.List = (&list.Evaluated{Document: doc}).Indexed() })
 	a := admission.Derive(reg.View(), sh, ids[sh])
@@ -60,7 +64,9 @@ func TestAdmission(t *testing.T) {
 		}
 	}
 	if _, ok := admission.Derive(reg.View(), zj, ids[zj]).Home(day); ok {
-		t.Error("a node that was removed from the own cluster is admitted since a list still names it, want it rejected")
+		t.Error(
+			"a node that was removed from the own cluster is admitted since a list still names it, want it rejected",
+		)
 	}
 	if got := a.ByProvince[zj]; !slices.Equal(got, []peer.ID{ids[zj], day}) {
 		t.Errorf("peers of %s = %v, want the entry peer first", zj, got)
@@ -108,7 +114,9 @@ func TestHeadsBeyond(t *testing.T) {
 	reg.signHead()
 	second := reg.View().Provinces[sh].Head
 	line := func(d *head.Document) wire.Summary {
-		return wire.Summary{Provinces: []wire.ProvinceSummary{{Province: sh, Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}}}
+		return wire.Summary{
+			Provinces: []wire.ProvinceSummary{{Province: sh, Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}},
+		}
 	}
 	fork := line(second)
 	fork.Provinces[0].Digest = first.Digest

@@ -37,7 +37,8 @@ func TestPeerBudget(t *testing.T) {
 				answered++
 			}
 		}
-		if spare := answered - burst; spare > 0 || spare < -300 { // exchanges took some, and a few met the bound on open streams
+		// exchanges took some, and a few met the bound on open streams
+		if spare := answered - burst; spare > 0 || spare < -300 {
 			t.Errorf("answered %d requests at once, want about %v", answered, burst)
 		}
 		if got := w.at[sh].counted("rejected_total", "reason=over-budget"); got < 100 {

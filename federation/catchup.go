@@ -151,7 +151,8 @@ func (c *catchUp) work(ctx context.Context, id peer.ID) {
 		if err == nil {
 			failures = 0
 			if short && !c.alone() {
-				err := fmt.Errorf("asking %s for leaves from %d on: the response is too small: %w", id, t.from, ErrNotHeld)
+				err := fmt.Errorf("asking %s for leaves from %d on: the response is too small: %w",
+					id, t.from, ErrNotHeld)
 				c.fetcher.report.blame(id, c.update.Province, err)
 				c.gaveUp(err)
 				return
@@ -189,7 +190,12 @@ func (c *catchUp) idle(ctx context.Context, changed <-chan struct{}) error {
 // fetch requests the leaves of a task from one source and adds them to the plan. A refusal means that the source sent invalid data.
 // short reports a partial response below minFill.
 func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, err error) {
-	request := &wire.LogRequest{Province: c.update.Province, Size: c.log.Size, Level: uint64(t.level), Index: t.from >> t.level}
+	request := &wire.LogRequest{
+		Province: c.update.Province,
+		Size:     c.log.Size,
+		Level:    uint64(t.level),
+		Index:    t.from >> t.level,
+	}
 	var reply wire.LogResponse
 	if err := c.fetcher.net.Request(ctx, id, wire.LogProtocol, request, &reply); err != nil {
 		return false, err
@@ -202,7 +208,12 @@ func (c *catchUp) fetch(ctx context.Context, id peer.ID, t *task) (short bool, e
 	case reply.Level > uint64(t.level):
 		return false, trust.Refuse(trust.Malformed, "subtree of level %d, want at most %d", reply.Level, t.level)
 	}
-	s := &statuslog.Subtree{Level: uint(reply.Level), Index: t.from >> reply.Level, Leaves: reply.Leaves, Path: reply.Path}
+	s := &statuslog.Subtree{
+		Level:  uint(reply.Level),
+		Index:  t.from >> reply.Level,
+		Leaves: reply.Leaves,
+		Path:   reply.Path,
+	}
 	before, err := s.Verify(c.log.Size, c.log.Root)
 	if err != nil {
 		return false, err
@@ -282,7 +293,9 @@ func (c *catchUp) stageRun(ctx context.Context, run leafRun) error {
 			c.track.staged(run.end())
 			return nil
 		}
-		if refusalCode(err) != "" || attempt == stageRetries || delay.Sleep(c.fetcher.net.Context(), pauses.NextBackOff()) != nil {
+		if refusalCode(err) != "" ||
+			attempt == stageRetries ||
+			delay.Sleep(c.fetcher.net.Context(), pauses.NextBackOff()) != nil {
 			return stagingFailed(c.update.Province, err)
 		}
 	}

@@ -101,7 +101,9 @@ func TestCatchUpAmongBadPeers(t *testing.T) {
 		for _, code := range []trust.Province{gd, sc, js, fj, hb} {
 			a.at[code].serveListsOf(a.truth)
 		}
-		answerWith(a.at[gd], wire.LogProtocol, alter(func(m *wire.LogResponse) { m.Leaves[len(m.Leaves)-1] = leaf(1, 999) }))
+		answerWith(a.at[gd], wire.LogProtocol, alter(func(m *wire.LogResponse) {
+			m.Leaves[len(m.Leaves)-1] = leaf(1, 999)
+		}))
 		answerWith(a.at[sc], wire.LogProtocol, func(*wire.LogRequest) wire.Message { return &wire.LogResponse{} })
 		answerWith(a.at[js], wire.LogProtocol, alter(func(m *wire.LogResponse) { slices.Reverse(m.Leaves) }))
 		answerWith(a.at[fj], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
@@ -343,7 +345,11 @@ func TestCatchUpIsShown(t *testing.T) {
 				progress = s.CatchUp
 			}
 		}
-		if progress == nil || progress.Of != 12_000 || progress.Have == 0 || progress.Have >= 12_000 || progress.LeavesPerSecond <= 0 ||
+		if progress == nil ||
+			progress.Of != 12_000 ||
+			progress.Have == 0 ||
+			progress.Have >= 12_000 ||
+			progress.LeavesPerSecond <= 0 ||
 			!slices.Equal(progress.Sources, []peer.ID{a.at[sh].id}) {
 			t.Errorf("progress = %+v, want some of 12000 leaves from one source", progress)
 		}

@@ -41,7 +41,10 @@ func TestClockOffsets(t *testing.T) {
 		metrics := prometheus.NewPedanticRegistry()
 		metrics.MustRegister(collector{w.at[sh].node})
 		families, err := metrics.Gather()
-		if err != nil || len(families) == 0 || families[0].GetName() != "hutong_clock_offset_seconds" || len(families[0].GetMetric()) != 3 {
+		if err != nil ||
+			len(families) == 0 ||
+			families[0].GetName() != "hutong_clock_offset_seconds" ||
+			len(families[0].GetMetric()) != 3 {
 			t.Fatalf("Gather() = %v, %v, want one offset for each of three peers", families, err)
 		}
 		if got := families[0].GetMetric()[0].GetGauge().GetValue(); got > -39 || got < -41 {

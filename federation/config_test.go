@@ -7,7 +7,12 @@ import (
 
 func TestConfigIsChecked(t *testing.T) {
 	good := func() Config {
-		return Config{Identity: identityOf("x"), Listen: "127.0.0.1:0", Own: sh, Registry: newFakeRegistry(sh, newWorld(t, sh).Chain[0].Raw)}
+		return Config{
+			Identity: identityOf("x"),
+			Listen:   "127.0.0.1:0",
+			Own:      sh,
+			Registry: newFakeRegistry(sh, newWorld(t, sh).Chain[0].Raw),
+		}
 	}
 	if _, err := good().complete(); err != nil {
 		t.Fatalf("complete() of a good configuration = %v", err)

@@ -83,7 +83,8 @@ func (n *Node) Progress(epoch uint64) (size uint64, provinces int) {
 	defer n.pusher.mu.Unlock()
 	for _, code := range admitted.Targets {
 		t := n.pusher.target(code)
-		if (t.owing.IsZero() || time.Since(t.owing) < confirmTimeout) && slices.ContainsFunc(admitted.ByProvince[code], n.net.Connected) {
+		if (t.owing.IsZero() || time.Since(t.owing) < confirmTimeout) &&
+			slices.ContainsFunc(admitted.ByProvince[code], n.net.Connected) {
 			sizes = append(sizes, t.confirmedSize(epoch))
 		}
 	}

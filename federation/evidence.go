@@ -44,7 +44,10 @@ func (f *fetcher) wantsProof(doc *head.Document) bool {
 
 func (f *fetcher) fetchProof(ctx context.Context, source peer.ID, doc *head.Document) error {
 	var reply wire.EvidenceResponse
-	err := f.net.Request(ctx, source, wire.EvidenceProtocol, &wire.EvidenceRequest{Province: doc.Province, Epoch: doc.Epoch}, &reply)
+	err := f.net.Request(ctx, source, wire.EvidenceProtocol, &wire.EvidenceRequest{
+		Province: doc.Province,
+		Epoch:    doc.Epoch,
+	}, &reply)
 	if err != nil {
 		return err
 	}
@@ -72,7 +75,8 @@ func oneProof(raw []byte, code trust.Province) (evidence.Proof, error) {
 		return evidence.Proof{}, err
 	}
 	if len(file.Proofs) != 1 || file.Proofs[0].Province != code {
-		return evidence.Proof{}, trust.Refuse(trust.Malformed, "evidence of %d proofs, want one about %s", len(file.Proofs), code)
+		return evidence.Proof{}, trust.Refuse(trust.Malformed, "evidence of %d proofs, want one about %s",
+			len(file.Proofs), code)
 	}
 	return file.Proofs[0], nil
 }
@@ -83,7 +87,8 @@ func (f *fetcher) acceptProof(ctx context.Context, proof evidence.Proof) error {
 	if err := f.registry.AcceptProof(ctx, proof); err != nil {
 		return err
 	}
-	err := trust.Refuse(trust.Equivocation, "%s contradicted itself, as a proof of kind %s shows", proof.Province, proof.Kind)
+	err := trust.Refuse(trust.Equivocation, "%s contradicted itself, as a proof of kind %s shows",
+		proof.Province, proof.Kind)
 	f.log.Error("a province contradicted itself", "province", proof.Province, "kind", string(proof.Kind))
 	f.report.failed(proof.Province, err)
 	return err
@@ -146,7 +151,8 @@ func (f *fetcher) remoteLog(ctx context.Context, source peer.ID, doc *head.Docum
 				return statuslog.Inclusion{}, err
 			}
 			if len(reply.Leaves) != 1 {
-				return statuslog.Inclusion{}, fmt.Errorf("asking %s for leaf %d of %s: %w", source, index, doc.Province, ErrNotHeld)
+				return statuslog.Inclusion{}, fmt.Errorf("asking %s for leaf %d of %s: %w",
+					source, index, doc.Province, ErrNotHeld)
 			}
 			return statuslog.Inclusion{Leaf: reply.Leaves[0], Path: reply.Path}, nil
 		},

@@ -82,7 +82,11 @@ func (r *fakeRegistry) empty(pinned *national.Document) {
 }
 
 // setView replaces the view; the caller holds mu, or nobody else has the registry yet.
-func (r *fakeRegistry) setView(doc *national.Document, provinces map[trust.Province]*registry.Province, contested bool) {
+func (r *fakeRegistry) setView(
+	doc *national.Document,
+	provinces map[trust.Province]*registry.Province,
+	contested bool,
+) {
 	next := make(map[trust.Province]*registry.Province)
 	for i := range doc.Provinces {
 		entry := &doc.Provinces[i]
@@ -99,7 +103,13 @@ func (r *fakeRegistry) setView(doc *national.Document, provinces map[trust.Provi
 			r.trees[entry.Code] = statuslog.NewTree()
 		}
 	}
-	r.view = registry.New(registry.View{Own: r.own, National: doc, Forks: r.forks, Contested: contested, Provinces: next})
+	r.view = registry.New(registry.View{
+		Own:       r.own,
+		National:  doc,
+		Forks:     r.forks,
+		Contested: contested,
+		Provinces: next,
+	})
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
@@ -248,7 +258,9 @@ func (r *fakeRegistry) AcceptUpdate(ctx context.Context, u registry.Update) erro
 	}
 	if held.Head != nil {
 		if why, yes := head.Contradicts(held.Head, doc); yes {
-			r.change(u.Province, func(p *registry.Province) { p.Equivocation = &registry.Evidence{A: held.Head, B: doc, Why: why} })
+			r.change(u.Province, func(p *registry.Province) {
+				p.Equivocation = &registry.Evidence{A: held.Head, B: doc, Why: why}
+			})
 			return trust.Refuse(trust.Equivocation, "%s", why)
 		}
 	}
@@ -308,7 +320,12 @@ func (r *fakeRegistry) AcceptProof(_ context.Context, proof evidence.Proof) erro
 	}
 	r.proved++
 	r.change(proof.Province, func(p *registry.Province) {
-		p.Equivocation = &registry.Evidence{A: must(head.Read(proof.A)), B: must(head.Read(proof.B)), Fork: proof.Fork, Why: why}
+		p.Equivocation = &registry.Evidence{
+			A:    must(head.Read(proof.A)),
+			B:    must(head.Read(proof.B)),
+			Fork: proof.Fork,
+			Why:  why,
+		}
 	})
 	return nil
 }
@@ -402,7 +419,13 @@ func (r *fakeRegistry) node(p trust.Province, level uint, index uint64) trust.Di
 	return d
 }
 
-func (r *fakeRegistry) Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
+func (r *fakeRegistry) Subtree(
+	p trust.Province,
+	size uint64,
+	level uint,
+	index uint64,
+	maxBytes int,
+) (*statuslog.Subtree, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	held := r.leaves[p]
@@ -414,7 +437,9 @@ func (r *fakeRegistry) Subtree(p trust.Province, size uint64, level uint, index 
 	l := statuslog.Largest(from, from+uint64(len(leaves)), level)
 	r.nodesMu.Lock()
 	defer r.nodesMu.Unlock()
-	path, err := statuslog.SubtreePath(l, from>>l, size, func(level uint, index uint64) (trust.Digest, error) { return r.node(p, level, index), nil })
+	path, err := statuslog.SubtreePath(l, from>>l, size, func(level uint, index uint64) (trust.Digest, error) {
+		return r.node(p, level, index), nil
+	})
 	r.served += 1 << l
 	return &statuslog.Subtree{Level: l, Index: from >> l, Leaves: leaves[:1<<l], Path: path}, err
 }

@@ -111,7 +111,12 @@ func (f *fetcher) quota(code trust.Province) (quota *listQuota) {
 }
 
 // missingList returns the trust list that the registry needs with c, or nil if it needs none.
-func (f *fetcher) missingList(ctx context.Context, c *candidate, entry *national.Province, held *registry.Province) (raw []byte, err error) {
+func (f *fetcher) missingList(
+	ctx context.Context,
+	c *candidate,
+	entry *national.Province,
+	held *registry.Province,
+) (raw []byte, err error) {
 	quota := f.quota(entry.Code)
 	switch {
 	case held == nil || held.List == nil || held.List.Digest != c.doc.TrustList.Digest:
@@ -155,7 +160,12 @@ func (f *fetcher) fetchList(ctx context.Context, c *candidate, entry *national.P
 	return nil, failure
 }
 
-func (f *fetcher) listFrom(ctx context.Context, source peer.ID, entry *national.Province, want trust.Digest) ([]byte, error) {
+func (f *fetcher) listFrom(
+	ctx context.Context,
+	source peer.ID,
+	entry *national.Province,
+	want trust.Digest,
+) ([]byte, error) {
 	var reply wire.ListResponse
 	err := f.net.Request(ctx, source, wire.ListProtocol, &wire.ListRequest{Province: entry.Code, Digest: want}, &reply)
 	if err != nil {
@@ -171,7 +181,8 @@ func (f *fetcher) listFrom(ctx context.Context, source peer.ID, entry *national.
 // completeList looks for a copy of the held list that is signed by keys still listed, because a relay may have omitted signatures. It
 // returns nil if there is none. No peer is blamed for that, and the head is still accepted.
 func (f *fetcher) completeList(ctx context.Context, c *candidate, entry *national.Province) []byte {
-	ctx, cancel := context.WithTimeout(ctx, copyTimeout) // this delays the province's next head, which may bring a new list
+	// this delays the province's next head, which may bring a new list
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	for _, source := range f.net.Sources(entry.Code, c.source) {
 		if raw, err := f.listFrom(ctx, source, entry, c.doc.TrustList.Digest); err == nil {
@@ -187,7 +198,8 @@ func checkList(raw []byte, want trust.Digest, entry *national.Province) error {
 		return err
 	}
 	if doc.Digest != want {
-		return trust.Refuse(trust.DigestMismatch, "trust list %s of %s, want %s", doc.Digest.Short(), entry.Code, want.Short())
+		return trust.Refuse(trust.DigestMismatch, "trust list %s of %s, want %s",
+			doc.Digest.Short(), entry.Code, want.Short())
 	}
 	return doc.CheckSigned(entry)
 }
@@ -232,7 +244,8 @@ func (f *fetcher) fetchLeaves(ctx context.Context, c *candidate, update registry
 	err := f.catchUp(ctx, c, update, log, f.net.Sources(entry.Code, c.source))
 	if log.Size > from && (errors.Is(err, errOtherLog) || refusalCode(err) == trust.RootMismatch) {
 		// The fetched leaves match the pinned root, so the staged ones are at fault.
-		f.log.Warn("dropping staged leaves that do not belong to the pinned log", "province", update.Province, "leaves", log.Size)
+		f.log.Warn("dropping staged leaves that do not belong to the pinned log",
+			"province", update.Province, "leaves", log.Size)
 		if err := f.registry.StageLeaves(ctx, update); err != nil {
 			return stagingFailed(update.Province, err)
 		}
@@ -253,7 +266,13 @@ func beginning(held *registry.Province, from uint64) registry.LogInfo {
 }
 
 // catchUp fetches the leaves between held and the pinned log, and has the update accepted.
-func (f *fetcher) catchUp(ctx context.Context, c *candidate, update registry.Update, held registry.LogInfo, sources []peer.ID) error {
+func (f *fetcher) catchUp(
+	ctx context.Context,
+	c *candidate,
+	update registry.Update,
+	held registry.LogInfo,
+	sources []peer.ID,
+) error {
 	log := c.doc.Log
 	if held.Size >= log.Size { // everything is staged
 		update.From = log.Size
@@ -279,7 +298,8 @@ func attachedLeaves(c *candidate, from uint64) [][]byte {
 // leavesAtFault reports whether the registry might accept the update with other leaves. The head itself has passed all checks.
 func leavesAtFault(err error) bool {
 	return slices.Contains([]trust.RefusalCode{
-		trust.RootMismatch, trust.Malformed, trust.BadSignature, trust.UnknownKey, trust.TooLarge, trust.Incomplete,
-		trust.ForeignProvince, trust.DigestMismatch, trust.Contradiction, trust.WrongNumber, trust.FromFuture, trust.UnsupportedVersion,
+		trust.RootMismatch, trust.Malformed, trust.BadSignature, trust.UnknownKey, trust.TooLarge,
+		trust.Incomplete, trust.ForeignProvince, trust.DigestMismatch, trust.Contradiction, trust.WrongNumber,
+		trust.FromFuture, trust.UnsupportedVersion,
 	}, refusalCode(err))
 }

@@ -28,7 +28,8 @@ func TestTwoLogsAreProved(t *testing.T) {
 		later(time.Minute)
 		held := w.at[zj].reg.View().Provinces[sh]
 		if held.Equivocation == nil || held.Head.Digest != first.Digest {
-			t.Fatalf("Equivocation = %v under head %d, want a proof under head %d", held.Equivocation, held.Head.Sequence, first.Sequence)
+			t.Fatalf("Equivocation = %v under head %d, want a proof under head %d",
+				held.Equivocation, held.Head.Sequence, first.Sequence)
 		}
 		if f := held.Equivocation.Fork; f == nil || f.Index != 1 || f.Check(first.Log, held.Equivocation.B.Log) != nil {
 			t.Errorf("fork = %+v, want one at index 1 that holds", f)
@@ -70,12 +71,14 @@ func TestForkOfALongLogIsFoundWithFewLeaves(t *testing.T) {
 			t.Fatalf("Equivocation = %v, want a proof with two leaves", held.Equivocation)
 		}
 		if f := held.Equivocation.Fork; f.Index != at || f.Check(first.Log, held.Equivocation.B.Log) != nil {
-			t.Errorf("fork at index %d, Check() = %v, want one at %d that holds", f.Index, f.Check(first.Log, held.Equivocation.B.Log), at)
+			t.Errorf("fork at index %d, Check() = %v, want one at %d that holds",
+				f.Index, f.Check(first.Log, held.Equivocation.B.Log), at)
 		}
 		proof := held.Equivocation.Proof()
 		file := must((&evidence.File{Version: 1, Proofs: []evidence.Proof{proof}}).Marshal())
 		if len(file) > 8<<10 {
-			t.Errorf("the proof has %d bytes, want less than 8 KiB: two heads, two leaves of 200 bytes, two paths", len(file))
+			t.Errorf("the proof has %d bytes, want less than 8 KiB: two heads, two leaves of 200 bytes, two paths",
+				len(file))
 		}
 		// the failed fetch requested all missing leaves once, before the binary search
 		liar.mu.Lock()
@@ -119,7 +122,8 @@ func TestForkIsPassedOn(t *testing.T) {
 		for _, at := range []trust.Province{gd, sc} {
 			p := w.at[at].reg.View().Provinces[sh]
 			if p.Equivocation == nil || p.Equivocation.Fork == nil || p.Head.Digest != honest.Digest {
-				t.Errorf("%s knows of %v under head %d, want the fork under head %d", at, p.Equivocation, p.Head.Sequence, honest.Sequence)
+				t.Errorf("%s knows of %v under head %d, want the fork under head %d",
+					at, p.Equivocation, p.Head.Sequence, honest.Sequence)
 			}
 			if got := w.at[at].reg.proved; got != 1 {
 				t.Errorf("%s took %d proofs, want 1", at, got)
@@ -150,17 +154,28 @@ func TestFalseProofsAreRefused(t *testing.T) {
 			return must((&evidence.File{Version: 1, Proofs: proofs}).Marshal())
 		}
 		for name, answer := range map[string][]byte{
-			"nothing":            nil,
-			"no file":            {1},
-			"no proof":           file(),
-			"two proofs":         file(good, good),
-			"another province":   file(evidence.Proof{Kind: evidence.Heads, Province: gd, A: one.Raw, B: two.Raw}),
-			"heads that agree":   file(good),
-			"one head twice":     file(evidence.Proof{Kind: evidence.Heads, Province: sh, A: one.Raw, B: one.Raw}),
-			"a stranger's heads": file(evidence.Proof{Kind: evidence.Heads, Province: sh, A: one.Raw, B: must(two.Sign(key("x")))}),
-			"national lists":     file(evidence.Proof{Kind: evidence.NationalLists, A: w.Chain[0].Raw, B: w.Chain[0].Raw}),
+			"nothing":          nil,
+			"no file":          {1},
+			"no proof":         file(),
+			"two proofs":       file(good, good),
+			"another province": file(evidence.Proof{Kind: evidence.Heads, Province: gd, A: one.Raw, B: two.Raw}),
+			"heads that agree": file(good),
+			"one head twice":   file(evidence.Proof{Kind: evidence.Heads, Province: sh, A: one.Raw, B: one.Raw}),
+			"a stranger's heads": file(evidence.Proof{
+				Kind:     evidence.Heads,
+				Province: sh,
+				A:        one.Raw,
+				B:        must(two.Sign(key("x"))),
+			}),
+			"national lists": file(evidence.Proof{
+				Kind: evidence.NationalLists,
+				A:    w.Chain[0].Raw,
+				B:    w.Chain[0].Raw,
+			}),
 		} {
-			answerWith(w.at[gd], wire.EvidenceProtocol, func(*wire.EvidenceRequest) wire.Message { return &wire.EvidenceResponse{File: answer} })
+			answerWith(w.at[gd], wire.EvidenceProtocol, func(*wire.EvidenceRequest) wire.Message {
+				return &wire.EvidenceResponse{File: answer}
+			})
 			w.at[zj].node.exchanger.fetcher.fetchProofs(t.Context(), w.at[gd].id, docs)
 			if e := w.at[zj].reg.View().Provinces[sh].Equivocation; e != nil {
 				t.Fatalf("%s: Equivocation = %v, want none", name, e.Why)

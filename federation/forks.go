@@ -66,8 +66,11 @@ func (f *fetcher) findFork(ctx context.Context, source peer.ID, last uint64) err
 func (f *fetcher) fetchRival(ctx context.Context, source peer.ID, rivals []trust.Digest) error {
 	forks := f.registry.View().Forks
 	for _, rival := range rivals {
-		if !slices.ContainsFunc(forks, func(o registry.Fork) bool { return o.Rival == rival }) && !f.claims.has(source, rival) {
-			return f.claims.once(source, rival, func() error { return f.fetchNational(ctx, source, wire.NationalRequest{Rival: rival}) })
+		if !slices.ContainsFunc(forks, func(o registry.Fork) bool { return o.Rival == rival }) &&
+			!f.claims.has(source, rival) {
+			return f.claims.once(source, rival, func() error {
+				return f.fetchNational(ctx, source, wire.NationalRequest{Rival: rival})
+			})
 		}
 	}
 	return nil

@@ -87,7 +87,9 @@ func TestHeadThatNamesAnotherListRevealsTheFork(t *testing.T) {
 		reg.chain = append(reg.chain[:1:1], other...)
 		reg.mu.Unlock()
 		w.Provinces[zj].NextList(nil)
-		doc := w.Provinces[zj].NextHead(w.Now(), func(h *head.Head) { h.NationalList.Digest = must(national.Read(other[2])).Digest })
+		doc := w.Provinces[zj].NextHead(w.Now(), func(h *head.Head) {
+			h.NationalList.Digest = must(national.Read(other[2])).Digest
+		})
 		w.at[sh].node.exchanger.receiver.consider(t.Context(), &candidate{doc: doc, source: w.at[zj].id})
 		w.wantFork(sh, 3)
 	})

@@ -65,8 +65,12 @@ func TestPushedHeadIsRefused(t *testing.T) {
 		from trust.Province
 		code trust.RefusalCode
 	}{
-		"no head":           {func(*world) []byte { return []byte("{}") }, sh, trust.Malformed},
-		"another's":         {func(w *world) []byte { return issueHead(good(w.at[sh].reg), sh) }, gd, trust.ForeignProvince},
+		"no head": {func(*world) []byte { return []byte("{}") }, sh, trust.Malformed},
+		"another's": {
+			func(w *world) []byte { return issueHead(good(w.at[sh].reg), sh) },
+			gd,
+			trust.ForeignProvince,
+		},
 		"foreign signature": {func(w *world) []byte { return issueHead(good(w.at[sh].reg), gd) }, sh, trust.UnknownKey},
 		"from the future": {func(w *world) []byte {
 			h := good(w.at[sh].reg)
@@ -126,7 +130,11 @@ func TestWrongAttachmentIsReplaced(t *testing.T) {
 		w.startAll()
 		later(time.Second)
 		w.at[sh].reg.signHead(leaf(0, 10), leaf(1, 10))
-		m := wire.Push{Head: w.at[sh].reg.View().Provinces[sh].Head.Raw, List: []byte("[]"), Leaves: [][]byte{leaf(0, 10), leaf(9, 10)}}
+		m := wire.Push{
+			Head:   w.at[sh].reg.View().Provinces[sh].Head.Raw,
+			List:   []byte("[]"),
+			Leaves: [][]byte{leaf(0, 10), leaf(9, 10)},
+		}
 		r := w.at[zj].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: w.at[sh].id, Home: sh}, m)
 		if r.outcome != wire.Accepted {
 			t.Errorf("push with a wrong gift = %d, %v; want accepted", r.outcome, r.err)
@@ -142,7 +150,10 @@ func TestSilentPeerIsHedged(t *testing.T) {
 		silent := w.unlisted("silent")
 		silent.swallow(protocols...)
 		second := w.publishNational(func(l *national.List) {
-			l.Provinces[1].Peers = append([]national.Peer{{ID: silent.id.String(), Addrs: []string{silent.addr}}}, l.Provinces[1].Peers...)
+			l.Provinces[1].Peers = append(
+				[]national.Peer{{ID: silent.id.String(), Addrs: []string{silent.addr}}},
+				l.Provinces[1].Peers...,
+			)
 		})
 		for _, code := range w.order {
 			if err := w.at[code].reg.AcceptNational(t.Context(), [][]byte{second}); err != nil {
@@ -156,7 +167,8 @@ func TestSilentPeerIsHedged(t *testing.T) {
 		w.at[sh].start()
 		w.at[zj].start()
 		later(20 * time.Second)
-		w.at[sh].node.net.Update(silent.id, func(p *transport.PeerState) { p.LastOK = time.Now().Add(time.Second) }) // the one that answered last
+		// the one that answered last
+		w.at[sh].node.net.Update(silent.id, func(p *transport.PeerState) { p.LastOK = time.Now().Add(time.Second) })
 		w.at[sh].reg.signHead(leaf(0, 10))
 		later(hedge - time.Second)
 		w.holdsNone(zj, sh)
@@ -185,7 +197,9 @@ func TestHeadsThatPinNothingBackOff(t *testing.T) {
 		for i := range 300 {
 			hostile.reg.signHead(leaf(uint64(i), 10))
 			n := w.at[sh].node
-			n.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Home: gd}, wire.Push{Head: hostile.reg.View().Provinces[gd].Head.Raw})
+			n.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Home: gd}, wire.Push{
+				Head: hostile.reg.View().Provinces[gd].Head.Raw,
+			})
 			later(200 * time.Millisecond)
 		}
 		if asked == 0 || asked > 15 {
@@ -193,7 +207,9 @@ func TestHeadsThatPinNothingBackOff(t *testing.T) {
 		}
 		answerWith(hostile, wire.LogProtocol, hostile.reg.answerLog)
 		later(maxBackoff)
-		w.at[sh].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Home: gd}, wire.Push{Head: hostile.reg.View().Provinces[gd].Head.Raw})
+		w.at[sh].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: hostile.id, Home: gd}, wire.Push{
+			Head: hostile.reg.View().Provinces[gd].Head.Raw,
+		})
 		w.holds(sh, gd)
 	})
 }
@@ -231,7 +247,12 @@ func TestPeerOfALaterProtocol(t *testing.T) {
 		w.linkAll()
 		w.at[sh].start()
 		later(time.Second)
-		err := w.at[sh].node.net.WithStream(t.Context(), w.at[zj].id, wire.ExchangeProtocol, func(network.Stream) error { return nil })
+		err := w.at[sh].node.net.WithStream(
+			t.Context(),
+			w.at[zj].id,
+			wire.ExchangeProtocol,
+			func(network.Stream) error { return nil },
+		)
 		want := "only version 2 of this protocol, and this node version 1; install a newer release"
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("WithStream() = %v, want %q", err, want)

@@ -36,7 +36,9 @@ func relayRows() []hostileRow {
 			lure(x, func(q *wire.LogRequest, truth [][]byte) wire.Message { return proved(x, q, truth[1], truth[0]) })
 		})(refusedWith(trust.RootMismatch)),
 		row("a leaf altered [repository_substitutes_target_file]", func(x *hostile) {
-			lure(x, func(q *wire.LogRequest, truth [][]byte) wire.Message { return proved(x, q, truth[0], leaf(9, 10)) })
+			lure(x, func(q *wire.LogRequest, truth [][]byte) wire.Message {
+				return proved(x, q, truth[0], leaf(9, 10))
+			})
 		})(refusedWith(trust.RootMismatch)),
 		row("more leaves than asked for", func(x *hostile) {
 			lure(x, func(q *wire.LogRequest, truth [][]byte) wire.Message {
@@ -48,7 +50,9 @@ func relayRows() []hostileRow {
 			lure(x, func(*wire.LogRequest, [][]byte) wire.Message { return &wire.LogResponse{} })
 		})("heads_total", "outcome=retry"),
 		row("a log that nobody has: the stolen key pins a made-up root", func(x *hostile) {
-			answerWith(x.c, wire.LogProtocol, func(q *wire.LogRequest) wire.Message { return proved(x, q, leaf(2, 10)) })
+			answerWith(x.c, wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
+				return proved(x, q, leaf(2, 10))
+			})
 			x.pushHead(x.forged(func(h *head.Head) {
 				h.Log.Size = 3
 				h.Log.Root = trust.Digest{6}
@@ -99,7 +103,9 @@ func relayRows() []hostileRow {
 			name:   "a relay that holds back what others said",
 			silent: true,
 			does: func(x *hostile) {
-				answerWith(x.c, wire.ExchangeProtocol, func(*wire.Summary) wire.Message { return &wire.ExchangeResponse{} })
+				answerWith(x.c, wire.ExchangeProtocol, func(*wire.Summary) wire.Message {
+					return &wire.ExchangeResponse{}
+				})
 				for range 10 {
 					x.tell(wire.Summary{})
 				}
@@ -111,7 +117,12 @@ func relayRows() []hostileRow {
 			does: func(x *hostile) {
 				mine := wire.Summary{}
 				for _, code := range []trust.Province{sh, zj, gd} {
-					mine.Provinces = append(mine.Provinces, wire.ProvinceSummary{Province: code, Epoch: 9, Sequence: 1 << 50, Size: 1 << 50})
+					mine.Provinces = append(mine.Provinces, wire.ProvinceSummary{
+						Province: code,
+						Epoch:    9,
+						Sequence: 1 << 50,
+						Size:     1 << 50,
+					})
 				}
 				x.tell(mine)
 			},

@@ -184,14 +184,18 @@ func shapeRows() []hostileRow {
 		row("a trust list in place of a head [incorrect_metadata_type]", func(x *hostile) {
 			x.pushHead(x.c.reg.View().Provinces[gd].List.Raw())
 		})(refusedWith(trust.Malformed)),
-		row("no head at all [timestamp_404]", func(x *hostile) { x.pushHead([]byte("{}")) })(refusedWith(trust.Malformed)),
+		row("no head at all [timestamp_404]", func(x *hostile) {
+			x.pushHead([]byte("{}"))
+		})(refusedWith(trust.Malformed)),
 		row("an empty head", func(x *hostile) {
 			_, _ = x.c.try(x.w.at[sh], wire.HeadProtocol, func(s network.Stream) {
 				_, _ = s.Write(framed([]byte{0x84, 0x40, 0x40, 0x00, 0x80}))
 			})
 		})(turnedWith(admission.ReasonOversize)),
 		row("a head of 624 KiB", func(x *hostile) {
-			_, _ = x.c.try(x.w.at[sh], wire.HeadProtocol, func(s network.Stream) { _, _ = s.Write([]byte{0, 9, 192, 1}) })
+			_, _ = x.c.try(x.w.at[sh], wire.HeadProtocol, func(s network.Stream) {
+				_, _ = s.Write([]byte{0, 9, 192, 1})
+			})
 		})(turnedWith(admission.ReasonOversize)),
 		row("half-open streams, as many as one may", func(x *hostile) {
 			for range 20 {
@@ -221,12 +225,17 @@ func nationalRows() []hostileRow {
 			lure(x, x.nationalList(grab, "national 0"))
 		})(refusedWith(trust.ThresholdMissed)),
 		row("a national list that one key signed twice [duplicate_sig_keyids]", func(x *hostile) {
-			lure(x, resigned(x.nationalList(grab, "national 0"), func(e *dsse.Envelope) { e.Signatures = append(e.Signatures, e.Signatures[0]) }))
+			lure(x, resigned(x.nationalList(grab, "national 0"), func(e *dsse.Envelope) {
+				e.Signatures = append(e.Signatures, e.Signatures[0])
+			}))
 		})(refusedWith(trust.ThresholdMissed)),
 		row("a national list under the peer's own keys [invalid_initial_root]", func(x *hostile) {
 			lure(x, x.nationalList(func(l *national.List) {
 				grab(l)
-				l.Keys = []national.Key{proved("evil0", national.RoleNational, ""), proved("evil1", national.RoleNational, "")}
+				l.Keys = []national.Key{
+					proved("evil0", national.RoleNational, ""),
+					proved("evil1", national.RoleNational, ""),
+				}
 			}, "evil0", "evil1"))
 		})(refusedWith(trust.ThresholdMissed)),
 		row("a national list without signatures [unsigned_initial_root]", func(x *hostile) {

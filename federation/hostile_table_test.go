@@ -71,7 +71,9 @@ func (x *hostile) tell(mine wire.Summary, heads ...[]byte) {
 
 // serveChain makes the peer answer for national lists.
 func (x *hostile) serveChain(lists ...[]byte) {
-	answerWith(x.c, wire.NationalProtocol, func(*wire.NationalRequest) wire.Message { return &wire.NationalResponse{Lists: lists} })
+	answerWith(x.c, wire.NationalProtocol, func(*wire.NationalRequest) wire.Message {
+		return &wire.NationalResponse{Lists: lists}
+	})
 }
 
 // resigned returns an envelope with another payload type, payload or signatures.
@@ -104,8 +106,9 @@ func fingerprint(view *registry.View) trust.Digest {
 
 // boundedReasons are the allowed label values.
 var boundedReasons = []string{
-	admission.ReasonNotAdmitted, admission.ReasonBusy, admission.ReasonOversize, admission.ReasonMalformed, admission.ReasonSlow, admission.ReasonBroken, admission.ReasonOverBudget,
-	admission.ReasonAddress, admission.ReasonAddressBusy, admission.ReasonAddressRate,
+	admission.ReasonNotAdmitted, admission.ReasonBusy, admission.ReasonOversize, admission.ReasonMalformed,
+	admission.ReasonSlow, admission.ReasonBroken, admission.ReasonOverBudget, admission.ReasonAddress,
+	admission.ReasonAddressBusy, admission.ReasonAddressRate,
 }
 
 func runHostileRow(t *testing.T, row hostileRow) {

@@ -72,7 +72,13 @@ func anchorNamed(i int) list.Anchor {
 // unlisted adds a host that no list names.
 func (w *world) unlisted(name string) *cluster {
 	identity := identityOf(name)
-	c := &cluster{w: w, code: "000000", identity: identity, id: must(peer.IDFromPublicKey(identity.GetPublic())), addr: "/ip4/10.9.9.9/tcp/4001"}
+	c := &cluster{
+		w:        w,
+		code:     "000000",
+		identity: identity,
+		id:       must(peer.IDFromPublicKey(identity.GetPublic())),
+		addr:     "/ip4/10.9.9.9/tcp/4001",
+	}
 	c.addHost()
 	return c
 }
@@ -90,7 +96,10 @@ func (c *cluster) try(to *cluster, proto wire.Protocol, send func(network.Stream
 	return io.ReadAll(s)
 }
 
-var protocols = []wire.Protocol{wire.HeadProtocol, wire.ExchangeProtocol, wire.NationalProtocol, wire.ListProtocol, wire.LogProtocol, wire.SubjectKeyProtocol, wire.EvidenceProtocol, wire.UseProtocol, wire.OfferProtocol}
+var protocols = []wire.Protocol{
+	wire.HeadProtocol, wire.ExchangeProtocol, wire.NationalProtocol, wire.ListProtocol, wire.LogProtocol,
+	wire.SubjectKeyProtocol, wire.EvidenceProtocol, wire.UseProtocol, wire.OfferProtocol,
+}
 
 // An unlisted peer receives no bytes on any protocol.
 func TestUnlistedPeerGetsNothing(t *testing.T) {
@@ -102,10 +111,15 @@ func TestUnlistedPeerGetsNothing(t *testing.T) {
 		mallory := w.unlisted("mallory")
 		w.linkAll()
 		requests := []wire.Message{
-			&wire.Push{Head: w.at[zj].reg.View().Provinces[sh].Head.Raw}, &wire.Summary{}, &wire.NationalRequest{From: 1},
-			&wire.ListRequest{Province: sh, Digest: w.at[sh].reg.View().Provinces[sh].List.Digest}, &wire.LogRequest{Province: sh, Size: 1},
-			&wire.SubjectKeyRequest{Province: sh, Digest: trust.Digest{1}}, &wire.EvidenceRequest{Province: sh, Epoch: 1},
-			&wire.UseRequest{Uses: []wire.Use{sampleUse}}, &wire.Offer{Sequence: 9},
+			&wire.Push{Head: w.at[zj].reg.View().Provinces[sh].Head.Raw},
+			&wire.Summary{},
+			&wire.NationalRequest{From: 1},
+			&wire.ListRequest{Province: sh, Digest: w.at[sh].reg.View().Provinces[sh].List.Digest},
+			&wire.LogRequest{Province: sh, Size: 1},
+			&wire.SubjectKeyRequest{Province: sh, Digest: trust.Digest{1}},
+			&wire.EvidenceRequest{Province: sh, Epoch: 1},
+			&wire.UseRequest{Uses: []wire.Use{sampleUse}},
+			&wire.Offer{Sequence: 9},
 		}
 		for i, proto := range protocols {
 			got, err := mallory.try(w.at[sh], proto, func(s network.Stream) { _ = wire.Write(s, requests[i]) })
@@ -213,21 +227,29 @@ func TestLyingSource(t *testing.T) {
 			answerWith(liar, wire.LogProtocol, func(*wire.LogRequest) wire.Message { return &wire.LogResponse{} })
 		},
 		"another list": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message { return &wire.ListResponse{List: other(truth)} })
+			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
+				return &wire.ListResponse{List: other(truth)}
+			})
 		},
 		"list without signatures": func(liar *cluster, truth *fakeRegistry) {
 			l := truth.View().Provinces[sh].List.Evaluated().List
 			bare := must(l.Sign())
-			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message { return &wire.ListResponse{List: bare} })
+			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
+				return &wire.ListResponse{List: bare}
+			})
 		},
 		"garbage for a list": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message { return &wire.ListResponse{List: []byte("{}")} })
+			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
+				return &wire.ListResponse{List: []byte("{}")}
+			})
 		},
 		"silence": func(liar *cluster, truth *fakeRegistry) {
 			liar.swallow(wire.ListProtocol, wire.LogProtocol)
 		},
 		"another message": func(liar *cluster, truth *fakeRegistry) {
-			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message { return &wire.PushResponse{Outcome: wire.Have} })
+			answerWith(liar, wire.ListProtocol, func(*wire.ListRequest) wire.Message {
+				return &wire.PushResponse{Outcome: wire.Have}
+			})
 		},
 	}
 	for name, lie := range lies {
@@ -247,7 +269,8 @@ func TestLyingSource(t *testing.T) {
 				w.at[sh].start()
 				w.at[zj].start()
 				answerWith(w.at[sh], wire.LogProtocol, func(q *wire.LogRequest) wire.Message {
-					time.Sleep(hedgeAfter * 3 / 2) // if the honest source wins the race for the leaves, the liar is asked as well
+					// if the honest source wins the race for the leaves, the liar is asked as well
+					time.Sleep(hedgeAfter * 3 / 2)
 					return w.at[sh].reg.answerLog(q)
 				})
 				later(time.Second)
@@ -329,21 +352,61 @@ func TestHostileStreams(t *testing.T) {
 		reason string
 		within time.Duration
 	}{
-		"length beyond the limit": {func(s network.Stream) { _, _ = s.Write(prefix(1 << 31)) }, admission.ReasonOversize, time.Second},
-		"length zero":             {func(s network.Stream) { _, _ = s.Write(prefix(0)) }, admission.ReasonOversize, time.Second},
-		"garbage":                 {func(s network.Stream) { _, _ = s.Write(framed([]byte("GET / HTTP/1.1"))) }, admission.ReasonMalformed, time.Second},
-		"deep nesting":            {func(s network.Stream) { _, _ = s.Write(framed(bytes.Repeat([]byte{0x81}, 60))) }, admission.ReasonMalformed, time.Second},
-		"huge array, no elements": {func(s network.Stream) { _, _ = s.Write(framed([]byte{0x9b, 0, 0, 0, 1, 0, 0, 0, 0})) }, admission.ReasonMalformed, time.Second},
-		"indefinite length":       {func(s network.Stream) { _, _ = s.Write(framed([]byte{0x9f, 0xff})) }, admission.ReasonMalformed, time.Second},
-		"a map":                   {func(s network.Stream) { _, _ = s.Write(framed([]byte{0xa0})) }, admission.ReasonMalformed, time.Second},
-		"trailing bytes":          {func(s network.Stream) { _, _ = s.Write(framed([]byte{0x81, 0x01, 0x00})) }, admission.ReasonMalformed, time.Second},
-		"number not minimal":      {func(s network.Stream) { _, _ = s.Write(framed([]byte{0x81, 0x18, 0x01})) }, admission.ReasonMalformed, time.Second},
+		"length beyond the limit": {
+			func(s network.Stream) { _, _ = s.Write(prefix(1 << 31)) },
+			admission.ReasonOversize,
+			time.Second,
+		},
+		"length zero": {
+			func(s network.Stream) { _, _ = s.Write(prefix(0)) },
+			admission.ReasonOversize,
+			time.Second,
+		},
+		"garbage": {
+			func(s network.Stream) { _, _ = s.Write(framed([]byte("GET / HTTP/1.1"))) },
+			admission.ReasonMalformed,
+			time.Second,
+		},
+		"deep nesting": {
+			func(s network.Stream) { _, _ = s.Write(framed(bytes.Repeat([]byte{0x81}, 60))) },
+			admission.ReasonMalformed,
+			time.Second,
+		},
+		"huge array, no elements": {
+			func(s network.Stream) { _, _ = s.Write(framed([]byte{0x9b, 0, 0, 0, 1, 0, 0, 0, 0})) },
+			admission.ReasonMalformed,
+			time.Second,
+		},
+		"indefinite length": {
+			func(s network.Stream) { _, _ = s.Write(framed([]byte{0x9f, 0xff})) },
+			admission.ReasonMalformed,
+			time.Second,
+		},
+		"a map": {
+			func(s network.Stream) { _, _ = s.Write(framed([]byte{0xa0})) },
+			admission.ReasonMalformed,
+			time.Second,
+		},
+		"trailing bytes": {
+			func(s network.Stream) { _, _ = s.Write(framed([]byte{0x81, 0x01, 0x00})) },
+			admission.ReasonMalformed,
+			time.Second,
+		},
+		"number not minimal": {
+			func(s network.Stream) { _, _ = s.Write(framed([]byte{0x81, 0x18, 0x01})) },
+			admission.ReasonMalformed,
+			time.Second,
+		},
 		"cut off": {func(s network.Stream) {
 			_, _ = s.Write(prefix(40))
 			_, _ = s.Write([]byte{0x81})
 			_ = s.CloseWrite()
 		}, admission.ReasonBroken, time.Second},
-		"nothing at all": {func(s network.Stream) {}, admission.ReasonSlow, wire.NationalProtocol.Timeout + time.Second},
+		"nothing at all": {
+			func(s network.Stream) {},
+			admission.ReasonSlow,
+			wire.NationalProtocol.Timeout + time.Second,
+		},
 		"one byte a second": {func(s network.Stream) {
 			_, _ = s.Write(prefix(60))
 			for range 60 { // the sender notices the reset at its next byte

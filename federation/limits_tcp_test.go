@@ -108,7 +108,8 @@ func TestFloodOverTCP(t *testing.T) {
 		flood = append(flood, c)
 	}
 	refused := func() int {
-		return w.at[sh].counted("rejected_total", "reason=address-busy") + w.at[sh].counted("rejected_total", "reason=address-rate")
+		return w.at[sh].counted("rejected_total", "reason=address-busy") +
+			w.at[sh].counted("rejected_total", "reason=address-rate")
 	}
 	want := 300 - 24 // the pending handshakes that one unlisted address may have
 	eventually(t, "the flood's refusals", func() bool { return refused() >= want })
@@ -144,5 +145,7 @@ func TestRangesOverTCP(t *testing.T) {
 	if _, err := h.NewStream(ctx, w.at[sh].id, wire.NationalProtocol.ID); err == nil {
 		t.Error("a stream from outside the ranges = nil, want an error")
 	}
-	eventually(t, "the refusal in the metrics", func() bool { return w.at[sh].counted("rejected_total", "reason=address") > 0 })
+	eventually(t, "the refusal in the metrics", func() bool {
+		return w.at[sh].counted("rejected_total", "reason=address") > 0
+	})
 }

@@ -25,9 +25,19 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 		}, labels)
 	}
 	return &metrics{
-		heads:     counter("heads_total", "Heads received, by province and outcome.", "province", "outcome"),
-		refusals:  counter("refusals_total", "Failed checks, by the province of the data and the reason code.", "province", "code"),
-		pushes:    counter("pushes_total", "Heads pushed, by receiving province and its response.", "province", "answer"),
+		heads: counter("heads_total", "Heads received, by province and outcome.", "province", "outcome"),
+		refusals: counter(
+			"refusals_total",
+			"Failed checks, by the province of the data and the reason code.",
+			"province",
+			"code",
+		),
+		pushes: counter(
+			"pushes_total",
+			"Heads pushed, by receiving province and its response.",
+			"province",
+			"answer",
+		),
 		exchanges: counter("exchanges_total", "Exchanges started by this node, by outcome.", "outcome"),
 		rejected:  counter("rejected_total", "Rejected connections and streams, by reason.", "reason"),
 		fetched:   counter("fetched_bytes_total", "Bytes fetched from peers, by kind.", "kind"),
@@ -37,19 +47,56 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 func (m *metrics) reject(reason string) { m.rejected.WithLabelValues(reason).Inc() }
 
 var (
-	clockDesc       = prometheus.NewDesc("hutong_clock_offset_seconds", "How far the peer's clock is ahead of this node's.", []string{"peer"}, nil)
-	headLagDesc     = prometheus.NewDesc("hutong_federation_head_lag", "Heads between the accepted one and the highest validly signed one seen.", []string{"province"}, nil)
-	logLagDesc      = prometheus.NewDesc("hutong_federation_log_lag", "Leaves between the accepted log and the log of the highest head seen.", []string{"province"}, nil)
-	unconfirmedDesc = prometheus.NewDesc("hutong_federation_unconfirmed_leaves", "On the leader: own leaves that the province has not confirmed.", []string{"province"}, nil)
-	catchUpHaveDesc = prometheus.NewDesc("hutong_federation_catchup_have_leaves", "Accepted and staged leaves of the log being fetched.", []string{"province"}, nil)
-	catchUpOfDesc   = prometheus.NewDesc("hutong_federation_catchup_of_leaves", "Leaves that the head being accepted pins.", []string{"province"}, nil)
+	clockDesc = prometheus.NewDesc(
+		"hutong_clock_offset_seconds",
+		"How far the peer's clock is ahead of this node's.",
+		[]string{"peer"},
+		nil,
+	)
+	headLagDesc = prometheus.NewDesc(
+		"hutong_federation_head_lag",
+		"Heads between the accepted one and the highest validly signed one seen.",
+		[]string{"province"},
+		nil,
+	)
+	logLagDesc = prometheus.NewDesc(
+		"hutong_federation_log_lag",
+		"Leaves between the accepted log and the log of the highest head seen.",
+		[]string{"province"},
+		nil,
+	)
+	unconfirmedDesc = prometheus.NewDesc(
+		"hutong_federation_unconfirmed_leaves",
+		"On the leader: own leaves that the province has not confirmed.",
+		[]string{"province"},
+		nil,
+	)
+	catchUpHaveDesc = prometheus.NewDesc(
+		"hutong_federation_catchup_have_leaves",
+		"Accepted and staged leaves of the log being fetched.",
+		[]string{"province"},
+		nil,
+	)
+	catchUpOfDesc = prometheus.NewDesc(
+		"hutong_federation_catchup_of_leaves",
+		"Leaves that the head being accepted pins.",
+		[]string{"province"},
+		nil,
+	)
 )
 
 // A collector exports the status and the clock offsets. Its labels are admitted peers and provinces of the national list.
 type collector struct{ node *Node }
 
 func (collector) Describe(out chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{clockDesc, headLagDesc, logLagDesc, unconfirmedDesc, catchUpHaveDesc, catchUpOfDesc} {
+	for _, desc := range []*prometheus.Desc{
+		clockDesc,
+		headLagDesc,
+		logLagDesc,
+		unconfirmedDesc,
+		catchUpHaveDesc,
+		catchUpOfDesc,
+	} {
 		out <- desc
 	}
 }

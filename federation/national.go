@@ -53,7 +53,9 @@ func (f *fetcher) followNational(ctx context.Context, named head.NationalRef, so
 		return err
 	}
 	for _, source := range sources {
-		found := f.claims.once(source, named.Digest, func() error { return f.findFork(ctx, source, min(named.Sequence, f.nationalSequence())) })
+		found := f.claims.once(source, named.Digest, func() error {
+			return f.findFork(ctx, source, min(named.Sequence, f.nationalSequence()))
+		})
 		if refusalCode(found) == trust.Equivocation {
 			return found
 		}
@@ -104,7 +106,8 @@ func (f *fetcher) walkFrom(ctx context.Context, want uint64, source peer.ID) err
 // awaitNational waits until this node has applied the list with the number want.
 func (f *fetcher) awaitNational(ctx context.Context, source peer.ID, want uint64) error {
 	if !f.await(ctx, applyTimeout, func() bool { return f.nationalSequence() >= want }) {
-		return fmt.Errorf("accepting the national list from %s: number %d is still in force", source, f.nationalSequence())
+		return fmt.Errorf("accepting the national list from %s: number %d is still in force",
+			source, f.nationalSequence())
 	}
 	return nil
 }
@@ -166,7 +169,11 @@ func (f *fetcher) syncNational(ctx context.Context, source peer.ID, theirs *wire
 	if f.nationalSequence() == 0 {
 		return
 	}
-	err := f.followNational(ctx, head.NationalRef{Sequence: theirs.NationalSequence, Digest: theirs.NationalDigest}, []peer.ID{source})
+	err := f.followNational(
+		ctx,
+		head.NationalRef{Sequence: theirs.NationalSequence, Digest: theirs.NationalDigest},
+		[]peer.ID{source},
+	)
 	if err == nil { // a cluster that is behind would accept a rival as its next list
 		err = f.fetchRival(ctx, source, theirs.Rivals)
 	}

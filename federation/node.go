@@ -182,7 +182,10 @@ func (n *Node) admit(view *registry.View) {
 	n.lists = lists
 	a := admission.Derive(view, n.cfg.Own, n.ID())
 	if !a.Listed && !a.Open {
-		n.cfg.Logger.Warn("other provinces reject this node's peer key; check peer.pem, or publish a trust list that names it", "peer", n.ID())
+		n.cfg.Logger.Warn(
+			"other provinces reject this node's peer key; check peer.pem, or publish a trust list that names it",
+			"peer", n.ID(),
+		)
 	}
 	n.net.Admit(a)
 }

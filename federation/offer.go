@@ -73,7 +73,8 @@ func (o *offerer) keepOffering(ctx context.Context, list *national.Document, to 
 	}
 	succeeded := func(err error) bool {
 		if err != nil {
-			o.fetcher.log.Debug("offering the national list", "province", to.Code, "number", list.Sequence, "error", err)
+			o.fetcher.log.Debug("offering the national list",
+				"province", to.Code, "number", list.Sequence, "error", err)
 		}
 		return err == nil
 	}

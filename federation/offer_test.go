@@ -153,7 +153,8 @@ func TestSuspendedPeerCannotUseAnOffer(t *testing.T) {
 				}
 			}
 			_ = wire.Read(s, s.Scope(), new(wire.Offer))
-			for wire.Write(s, &wire.Offer{Sequence: 1, Digest: w.Chain[0].Digest}) == nil && wire.Read(s, s.Scope(), new(wire.NationalResponse)) == nil {
+			for wire.Write(s, &wire.Offer{Sequence: 1, Digest: w.Chain[0].Digest}) == nil &&
+				wire.Read(s, s.Scope(), new(wire.NationalResponse)) == nil {
 				copies++
 			}
 		})

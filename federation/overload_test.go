@@ -26,7 +26,9 @@ func TestProgress(t *testing.T) {
 		stall := func(code trust.Province) {
 			w.at[code].reg.setLeading(false)
 			for _, p := range []wire.Protocol{wire.HeadProtocol, wire.ExchangeProtocol} {
-				w.at[code].node.net.Serve(p, func(context.Context, transport.Caller, network.Stream) error { return wire.ErrBusy })
+				w.at[code].node.net.Serve(p, func(context.Context, transport.Caller, network.Stream) error {
+					return wire.ErrBusy
+				})
 			}
 		}
 		for _, step := range []struct {
@@ -77,7 +79,9 @@ func TestRegistryHearsOfConfirmation(t *testing.T) {
 		if got := heard.Load(); got != 1 {
 			t.Errorf("Progress after a push = %d, want 1", got)
 		}
-		w.at[zj].node.net.Serve(wire.HeadProtocol, func(context.Context, transport.Caller, network.Stream) error { return wire.ErrBusy })
+		w.at[zj].node.net.Serve(wire.HeadProtocol, func(context.Context, transport.Caller, network.Stream) error {
+			return wire.ErrBusy
+		})
 		home.reg.signHead(leaf(1, 100))
 		later(4 * DefaultExchange)
 		if got := heard.Load(); got != 2 {
@@ -95,22 +99,25 @@ func TestPieceStopsHalfway(t *testing.T) {
 			later(time.Second)
 			home := w.at[sh]
 			var stopped atomic.Bool
-			home.node.net.Serve(wire.LogProtocol, func(ctx context.Context, from transport.Caller, s network.Stream) error {
-				var q wire.LogRequest
-				if err := wire.Read(s, from.Scope, &q); err != nil {
+			home.node.net.Serve(
+				wire.LogProtocol,
+				func(ctx context.Context, from transport.Caller, s network.Stream) error {
+					var q wire.LogRequest
+					if err := wire.Read(s, from.Scope, &q); err != nil {
+						return err
+					}
+					if stopped.Swap(true) {
+						return wire.Write(s, home.reg.answerLog(&q))
+					}
+					var frame bytes.Buffer
+					_ = wire.Write(&frame, home.reg.answerLog(&q))
+					_, err := s.Write(frame.Bytes()[:frame.Len()/2])
+					if hangs {
+						<-ctx.Done()
+					}
 					return err
-				}
-				if stopped.Swap(true) {
-					return wire.Write(s, home.reg.answerLog(&q))
-				}
-				var frame bytes.Buffer
-				_ = wire.Write(&frame, home.reg.answerLog(&q))
-				_, err := s.Write(frame.Bytes()[:frame.Len()/2])
-				if hangs {
-					<-ctx.Done()
-				}
-				return err
-			})
+				},
+			)
 			home.reg.signHead(manyLeaves(1024, 500)...)
 			later(100 * time.Millisecond)
 			if p := w.at[zj].reg.View().Provinces[sh]; p != nil && p.Log.Size+p.Staged.Size > 0 {

@@ -23,7 +23,8 @@ func (f *fetcher) recoverPinned() {
 	f.net.Go(func() {
 		defer f.pinning.Store(false)
 		if err := f.fetchPinned(f.net.Context(), own); err != nil {
-			f.log.Warn("fetching the log that the national list pins", "province", own.Code, "leaves", own.MissingLog.Size, "error", err)
+			f.log.Warn("fetching the log that the national list pins",
+				"province", own.Code, "leaves", own.MissingLog.Size, "error", err)
 			_ = delay.Sleep(f.net.Context(), pinnedRetry)
 		}
 	})
@@ -32,7 +33,12 @@ func (f *fetcher) recoverPinned() {
 // fetchPinned stages the leaves up to own.MissingLog, from any peer that has them. If the staged leaves belong to another log, it drops
 // them for the next attempt.
 func (f *fetcher) fetchPinned(ctx context.Context, own *registry.Province) error {
-	job := &catchUp{fetcher: f, update: registry.Update{Province: own.Code}, log: *own.MissingLog, held: beginning(own, own.Log.Size)}
+	job := &catchUp{
+		fetcher: f,
+		update:  registry.Update{Province: own.Code},
+		log:     *own.MissingLog,
+		held:    beginning(own, own.Log.Size),
+	}
 	// the registry would have taken enough staged leaves with the pinned root
 	last := job.update
 	err := errOtherLog

@@ -94,7 +94,13 @@ func (p *plan) next(now time.Time) (t *task, changed <-chan struct{}) {
 // begin starts a task for the first open subtree. The caller holds mu.
 func (p *plan) begin(now time.Time, slotted bool) *task {
 	first := &p.open[0]
-	t := &task{from: first.from, level: statuslog.Largest(first.from, first.to, p.level), since: now, sources: 1, slotted: slotted}
+	t := &task{
+		from:    first.from,
+		level:   statuslog.Largest(first.from, first.to, p.level),
+		since:   now,
+		sources: 1,
+		slotted: slotted,
+	}
 	if first.from = t.to(); first.from == first.to {
 		p.open = p.open[1:]
 	}

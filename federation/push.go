@@ -50,7 +50,14 @@ type estimate struct {
 }
 
 func newPusher(r Registry, net *transport.Transport, report *reporter, log *slog.Logger) *pusher {
-	return &pusher{registry: r, net: net, report: report, log: log, targets: make(map[trust.Province]*target), changed: make(chan struct{})}
+	return &pusher{
+		registry: r,
+		net:      net,
+		report:   report,
+		log:      log,
+		targets:  make(map[trust.Province]*target),
+		changed:  make(chan struct{}),
+	}
 }
 
 // target returns the state for a province. The caller holds mu.
@@ -106,7 +113,8 @@ func (p *pusher) run(t *target) {
 	for doc := p.next(t); doc != nil; doc = p.next(t) {
 		retry := p.registry.Leading() && p.push(t, doc)
 		if retry && attempt < pushRetries && p.putBack(t, doc) {
-			_ = delay.Sleep(p.net.Context(), pauses.NextBackOff()) // after Close the remaining attempts fail immediately
+			// after Close the remaining attempts fail immediately
+			_ = delay.Sleep(p.net.Context(), pauses.NextBackOff())
 			attempt++
 		} else {
 			attempt = 0
@@ -147,12 +155,19 @@ func (p *pusher) push(t *target, doc *head.Document) (retry bool) {
 		return a
 	}
 	ids := p.net.PeersOf(t.code)
-	return len(ids) > 0 && !inTurn(p.net.Context(), ids, hedge, send, func(a attempt) bool { return p.record(t, doc, a) })
+	return len(ids) > 0 &&
+		!inTurn(p.net.Context(), ids, hedge, send, func(a attempt) bool { return p.record(t, doc, a) })
 }
 
 // inTurn calls try for one peer after another, and reports whether a result was final. It starts the next call after a result that is not
 // final, or after hedge without a result. A final result cancels the other calls.
-func inTurn[R any](ctx context.Context, ids []peer.ID, hedge time.Duration, try func(context.Context, peer.ID) R, final func(R) bool) bool {
+func inTurn[R any](
+	ctx context.Context,
+	ids []peer.ID,
+	hedge time.Duration,
+	try func(context.Context, peer.ID) R,
+	final func(R) bool,
+) bool {
 	var group sync.WaitGroup
 	defer group.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -300,7 +315,8 @@ func (n *Node) AwaitPublished(ctx context.Context, size uint64) error {
 	for {
 		doc, changed := n.pusher.lastConfirmed()
 		entry, _ := lookup(n.cfg.Registry, n.cfg.Own)
-		current := doc != nil && entry != nil && doc.Epoch == entry.Epoch // a new epoch may have truncated what an earlier head pinned
+		// a new epoch may have truncated what an earlier head pinned
+		current := doc != nil && entry != nil && doc.Epoch == entry.Epoch
 		if current && doc.Log.Size >= size {
 			return nil
 		}

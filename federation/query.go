@@ -14,23 +14,28 @@ import (
 // ServeQueries passes encrypted queries to answer, concurrently. The peer belongs to the query's sender; answer checks everything
 // else. If answer fails, the peer receives only the code of the refusal, or NotReady.
 func (n *Node) ServeQueries(answer func(context.Context, *query.Message) (*query.Message, error)) {
-	transport.Handle(n.net, wire.QueryProtocol, func(ctx context.Context, from transport.Caller, r *wire.QueryRequest) (wire.Message, error) {
-		request, err := query.ReadMessage(r.Query)
-		if err != nil {
-			return nil, err
-		}
-		if !n.net.Admitted().IsPeerOf(from.ID, request.From) {
-			return nil, trust.Refuse(trust.ForeignProvince, "query from %s, which does not list the peer", request.From)
-		}
-		reply, err := answer(ctx, request)
-		if err == nil {
-			return &wire.QueryResponse{Answer: reply.Raw}, wire.Reserve(from.Scope, len(reply.Raw))
-		}
-		if refusal, ok := trust.AsRefusal(err); ok {
-			return &wire.QueryResponse{Refusal: refusal.Code}, nil
-		}
-		return &wire.QueryResponse{Refusal: trust.NotReady}, nil
-	})
+	transport.Handle(
+		n.net,
+		wire.QueryProtocol,
+		func(ctx context.Context, from transport.Caller, r *wire.QueryRequest) (wire.Message, error) {
+			request, err := query.ReadMessage(r.Query)
+			if err != nil {
+				return nil, err
+			}
+			if !n.net.Admitted().IsPeerOf(from.ID, request.From) {
+				return nil, trust.Refuse(trust.ForeignProvince, "query from %s, which does not list the peer",
+					request.From)
+			}
+			reply, err := answer(ctx, request)
+			if err == nil {
+				return &wire.QueryResponse{Answer: reply.Raw}, wire.Reserve(from.Scope, len(reply.Raw))
+			}
+			if refusal, ok := trust.AsRefusal(err); ok {
+				return &wire.QueryResponse{Refusal: refusal.Code}, nil
+			}
+			return &wire.QueryResponse{Refusal: trust.NotReady}, nil
+		},
+	)
 }
 
 // SendQuery sends a query to one node of its home province, and returns the unverified answer. turn

@@ -16,7 +16,10 @@ import (
 func encryptedQuery(from, home trust.Province) *query.Message {
 	key := trusttest.NewKey()
 	q := &query.Query{ID: query.NewID(), Time: 1, From: from, Home: home, Operation: query.Status}
-	return trusttest.Must(query.NewCipher(from, key).EncryptQuery(q, &list.List{Province: home, EncryptionKey: key.Public()}))
+	return trusttest.Must(query.NewCipher(from, key).EncryptQuery(q, &list.List{
+		Province:      home,
+		EncryptionKey: key.Public(),
+	}))
 }
 
 func TestQueries(t *testing.T) {

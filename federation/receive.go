@@ -41,7 +41,12 @@ func (c *candidate) verify(entry *national.Province) (err error) {
 }
 
 // follow requires a successful verify.
-func (c *candidate) follow(prev *head.Document, entry *national.Province, now trust.Time, policy national.Policy) (err error) {
+func (c *candidate) follow(
+	prev *head.Document,
+	entry *national.Province,
+	now trust.Time,
+	policy national.Policy,
+) (err error) {
 	c.verified, err = c.verified.Follow(prev, entry, now, policy)
 	return err
 }
@@ -128,7 +133,8 @@ func (r *receiver) receivePush(ctx context.Context, from transport.Caller, m wir
 // consider runs the cheap checks on c and queues it if it is new. If the head names a newer national list, consider fetches that
 // first. It returns the candidate whose result applies to c.
 func (r *receiver) consider(ctx context.Context, c *candidate) (queued *candidate) {
-	if err := r.fetcher.reachNational(ctx, c); err != nil { // the head may be valid under the current list, which then counts as stale
+	// the head may be valid under the current list, which then counts as stale
+	if err := r.fetcher.reachNational(ctx, c); err != nil {
 		r.log.Debug("walking the national chain", "named_by", c.doc.Province, "error", err)
 	}
 	c.done = make(chan struct{})
@@ -162,7 +168,8 @@ func (r *receiver) pull(ctx context.Context, c *candidate) result {
 	r.queues.with(code, func(q *queue) { q.backOff(res.err) })
 	r.report.received(c, res)
 	if res.err != nil {
-		r.log.Info("head not accepted", "province", code, "epoch", c.doc.Epoch, "sequence", c.doc.Sequence, "peer", c.source, "error", res.err)
+		r.log.Info("head not accepted",
+			"province", code, "epoch", c.doc.Epoch, "sequence", c.doc.Sequence, "peer", c.source, "error", res.err)
 	}
 	if rootDiffers(res.err) {
 		err := r.fetcher.proveFork(ctx, c)

@@ -13,7 +13,11 @@ import (
 
 // SubjectKey fetches a province's subject key from its peers, or else from other connected peers, and verifies its SM3. The error wraps
 // ErrNotHeld if all of them respond that they lack it.
-func (n *Node) SubjectKey(ctx context.Context, code trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error) {
+func (n *Node) SubjectKey(
+	ctx context.Context,
+	code trust.Province,
+	digest trust.Digest,
+) (*statuslog.SubjectKey, error) {
 	err := fmt.Errorf("fetching the subject key of %s: %w", code, ErrNotHeld)
 	for _, id := range n.net.Holders(code) {
 		key, failure := n.subjectKeyFrom(ctx, id, code, digest)
@@ -30,9 +34,20 @@ func (n *Node) SubjectKey(ctx context.Context, code trust.Province, digest trust
 	return nil, err
 }
 
-func (n *Node) subjectKeyFrom(ctx context.Context, id peer.ID, code trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error) {
+func (n *Node) subjectKeyFrom(
+	ctx context.Context,
+	id peer.ID,
+	code trust.Province,
+	digest trust.Digest,
+) (*statuslog.SubjectKey, error) {
 	var reply wire.SubjectKeyResponse
-	err := n.net.Request(ctx, id, wire.SubjectKeyProtocol, &wire.SubjectKeyRequest{Province: code, Digest: digest}, &reply)
+	err := n.net.Request(
+		ctx,
+		id,
+		wire.SubjectKeyProtocol,
+		&wire.SubjectKeyRequest{Province: code, Digest: digest},
+		&reply,
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +56,8 @@ func (n *Node) subjectKeyFrom(ctx context.Context, id peer.ID, code trust.Provin
 	}
 	key, err := statuslog.ReadSubjectKey(reply.Key)
 	if err != nil || key.Digest() != digest {
-		err = trust.Refuse(trust.Contradiction, "the key from peer %s does not match SM3 %s in the trust list", id, digest.Short())
+		err = trust.Refuse(trust.Contradiction, "the key from peer %s does not match SM3 %s in the trust list",
+			id, digest.Short())
 		n.report.count(code, err)
 		return nil, err
 	}

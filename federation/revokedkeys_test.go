@@ -17,7 +17,9 @@ func TestCompleteCopyIsFetched(t *testing.T) {
 			w := newWorld(t, sh, zj, gd)
 			listKeys := func(names ...string) func(*national.List) {
 				return func(l *national.List) {
-					p := &l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool { return p.Code == sh })]
+					p := &l.Provinces[slices.IndexFunc(l.Provinces, func(p national.Province) bool {
+						return p.Code == sh
+					})]
 					p.ListKeys = nil
 					for _, name := range names {
 						p.ListKeys = append(p.ListKeys, proved(name, national.RoleList, sh))

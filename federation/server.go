@@ -75,10 +75,12 @@ func (s *server) subjectKey(_ context.Context, _ transport.Caller, q *wire.Subje
 func (s *server) use(ctx context.Context, from transport.Caller, q *wire.UseRequest) (wire.Message, error) {
 	for _, u := range q.Uses {
 		if u.Verifier == s.own || !s.net.Admitted().IsPeerOf(from.ID, u.Verifier) {
-			return nil, trust.Refuse(trust.ForeignProvince, "record of use from %s, which does not list the peer", u.Verifier)
+			return nil, trust.Refuse(trust.ForeignProvince, "record of use from %s, which does not list the peer",
+				u.Verifier)
 		}
 		if u.Home != s.own {
-			return nil, trust.Refuse(trust.ForeignProvince, "record of use for %s, which this cluster does not serve", u.Home)
+			return nil, trust.Refuse(trust.ForeignProvince, "record of use for %s, which this cluster does not serve",
+				u.Home)
 		}
 	}
 	if s.records == nil {

@@ -155,7 +155,10 @@ func TestRivalNationalListIsShown(t *testing.T) {
 		second := w.publishNational(func(*national.List) {})
 		w.Chain = w.Chain[:1]
 		rival := w.publishNational(func(l *national.List) { l.Operator = "another" })
-		err := errors.Join(w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second}), w.at[zj].reg.AcceptNational(t.Context(), [][]byte{rival}))
+		err := errors.Join(
+			w.at[sh].reg.AcceptNational(t.Context(), [][]byte{second}),
+			w.at[zj].reg.AcceptNational(t.Context(), [][]byte{rival}),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -188,7 +191,8 @@ func TestLargeLogIsStaged(t *testing.T) {
 		later(time.Second)
 		w.holds(zj, sh)
 		if r := w.at[zj].reg; r.stagings < 2 || r.largest > stageBytes {
-			t.Errorf("12 MB of leaves came in %d stagings of at most %d bytes, want at least 2 of at most %d", r.stagings, r.largest, stageBytes)
+			t.Errorf("12 MB of leaves came in %d stagings of at most %d bytes, want at least 2 of at most %d",
+				r.stagings, r.largest, stageBytes)
 		}
 	})
 }
@@ -219,7 +223,11 @@ func TestNewestHeadWins(t *testing.T) {
 		results := make(chan result, len(pushed))
 		for _, raw := range pushed {
 			go func() {
-				results <- w.at[zj].node.exchanger.receiver.receivePush(t.Context(), transport.Caller{ID: w.at[sh].id, Home: sh}, wire.Push{Head: raw})
+				results <- w.at[zj].node.exchanger.receiver.receivePush(
+					t.Context(),
+					transport.Caller{ID: w.at[sh].id, Home: sh},
+					wire.Push{Head: raw},
+				)
 			}()
 			synctest.Wait()
 		}
@@ -243,7 +251,13 @@ func TestStuckProvinceDelaysNobody(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t, codes...)
 		w.at[zj].addHost() // takes connections, speaks no protocol
-		w.at[zj].swallow(wire.HeadProtocol, wire.ExchangeProtocol, wire.ListProtocol, wire.LogProtocol, wire.NationalProtocol)
+		w.at[zj].swallow(
+			wire.HeadProtocol,
+			wire.ExchangeProtocol,
+			wire.ListProtocol,
+			wire.LogProtocol,
+			wire.NationalProtocol,
+		)
 		for _, code := range []trust.Province{sh, gd, sc} {
 			w.at[code].addHost()
 		}
@@ -375,7 +389,12 @@ func TestStatus(t *testing.T) {
 			t.Fatalf("Status() = %+v, want one line each in order of code", all)
 		}
 		s := all[0]
-		if s.Sequence != 1 || s.Age != 61*time.Second || s.Lag != 0 || s.Source != w.at[sh].id || len(s.Peers) != 1 || !s.Peers[0].Connected {
+		if s.Sequence != 1 ||
+			s.Age != 61*time.Second ||
+			s.Lag != 0 ||
+			s.Source != w.at[sh].id ||
+			len(s.Peers) != 1 ||
+			!s.Peers[0].Connected {
 			t.Errorf("status of %s = %+v, want sequence 1, 61 s old, from its own connected peer", sh, s)
 		}
 		if !all[1].Local || all[1].Age >= 0 {

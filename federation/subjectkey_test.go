@@ -74,7 +74,9 @@ func TestWrongSubjectKey(t *testing.T) {
 		w.at[sh].reg.signHead(leaf(0, 10))
 		later(2 * time.Second)
 		for _, answer := range [][]byte{false1.Bytes(), make([]byte, 32)} {
-			answerWith(w.at[sh], wire.SubjectKeyProtocol, func(*wire.SubjectKeyRequest) wire.Message { return &wire.SubjectKeyResponse{Key: answer} })
+			answerWith(w.at[sh], wire.SubjectKeyProtocol, func(*wire.SubjectKeyRequest) wire.Message {
+				return &wire.SubjectKeyResponse{Key: answer}
+			})
 			key, err := w.at[zj].node.SubjectKey(t.Context(), sh, one.Digest())
 			if key != nil || err == nil || strings.Contains(fmt.Sprint(err), fmt.Sprintf("%x", answer[:4])) {
 				t.Errorf("SubjectKey from a liar = %v, %v, want an error without the key in it", key, err)

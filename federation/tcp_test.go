@@ -100,7 +100,9 @@ func bareHost(t *testing.T, name string, c *cluster) host.Host {
 		Rejected:   func(string) {},
 	}))
 	t.Cleanup(func() { _ = net.Close() })
-	net.Admit(&admission.Set{Peers: map[peer.ID]*admission.Peer{c.id: {Provinces: []trust.Province{c.code}, Addrs: c.host.Addrs()}}})
+	net.Admit(&admission.Set{
+		Peers: map[peer.ID]*admission.Peer{c.id: {Provinces: []trust.Province{c.code}, Addrs: c.host.Addrs()}},
+	})
 	return net.Host()
 }
 
@@ -118,7 +120,9 @@ func unlistedGetsNothing(t *testing.T, c *cluster) {
 			t.Errorf("stranger over TCP got %d bytes, %v; want none and an error", len(got), err)
 		}
 	}
-	eventually(t, "the stranger's refusal in the metrics", func() bool { return c.counted("rejected_total", "reason=not-admitted") > before })
+	eventually(t, "the stranger's refusal in the metrics", func() bool {
+		return c.counted("rejected_total", "reason=not-admitted") > before
+	})
 	if slices.Contains(c.host.Network().Peers(), h.ID()) {
 		t.Error("stranger is connected over TCP")
 	}

@@ -136,7 +136,8 @@ func TestClockAnHourAhead(t *testing.T) {
 				t.Errorf("%s counted %d refusals of others, want none", at, got)
 			}
 			if offset, known := w.at[at].node.ClockOffset(); !known || offset.Abs() > time.Second {
-				t.Errorf("ClockOffset() of %s = %s, %v, want about 0: one province's clock says nothing of it", at, offset, known)
+				t.Errorf("ClockOffset() of %s = %s, %v, want about 0: one province's clock says nothing of it",
+					at, offset, known)
 			}
 		}
 		if offset, known := w.at[gd].node.ClockOffset(); !known || offset > -59*time.Minute {
@@ -221,7 +222,8 @@ func TestRefreshStorm(t *testing.T) {
 				t.Errorf("national list at %s = %d, want 2", at, got)
 			}
 			if got := w.at[at].counted("rejected_total"); got != 0 {
-				t.Errorf("%s turned %d streams away, want none: %v", at, got, w.at[at].labels("rejected_total", "reason"))
+				t.Errorf("%s turned %d streams away, want none: %v",
+					at, got, w.at[at].labels("rejected_total", "reason"))
 			}
 		}
 	})
@@ -291,7 +293,10 @@ func TestNationalListIsEverywhereAtOnce(t *testing.T) {
 		w.accept(sh, func(l *national.List) {
 			for i := range l.Provinces {
 				if p := &l.Provinces[i]; p.Code == zj {
-					p.Peers = append([]national.Peer{{ID: silent.id.String(), Addrs: []string{silent.addr}}}, p.Peers...)
+					p.Peers = append([]national.Peer{{
+						ID:    silent.id.String(),
+						Addrs: []string{silent.addr},
+					}}, p.Peers...)
 				}
 			}
 		})

@@ -23,7 +23,11 @@ type clusterCertificate struct {
 	own  trust.Province
 }
 
-func openClusterCertificate(cfg *config.Config, protector keyfile.Protector, log *slog.Logger) (c clusterCertificate, err error) {
+func openClusterCertificate(
+	cfg *config.Config,
+	protector keyfile.Protector,
+	log *slog.Logger,
+) (c clusterCertificate, err error) {
 	c.own = cfg.Code()
 	if t := cfg.Cluster.TLCP; t != nil {
 		c.tlcp, err = tlcpnodes.OpenCluster(server.Pair(cfg, t, protector, log), c.own, cfg.Node)
@@ -88,7 +92,12 @@ func (n *Node) openFederationTLCP() (err error) {
 	s := n.server
 	if t := s.Config.Federation.TLCP; t != nil {
 		accepted := func() *national.Document { return s.Published.View().National }
-		n.federationTLCP, err = tlcpnodes.OpenFederation(server.Pair(s.Config, t, s.Protector, s.Log), s.Config.Code(), s.Config.Node, accepted)
+		n.federationTLCP, err = tlcpnodes.OpenFederation(
+			server.Pair(s.Config, t, s.Protector, s.Log),
+			s.Config.Code(),
+			s.Config.Node,
+			accepted,
+		)
 	}
 	return err
 }
@@ -98,7 +107,12 @@ func checkFederationTLCP(cfg *config.Config, protector keyfile.Protector) error 
 	if cfg.Federation.TLCP == nil {
 		return nil
 	}
-	channel, err := tlcpnodes.OpenFederation(server.Pair(cfg, cfg.Federation.TLCP, protector, nil), cfg.Code(), cfg.Node, nil)
+	channel, err := tlcpnodes.OpenFederation(
+		server.Pair(cfg, cfg.Federation.TLCP, protector, nil),
+		cfg.Code(),
+		cfg.Node,
+		nil,
+	)
 	if err != nil {
 		return err
 	}

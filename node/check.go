@@ -39,7 +39,8 @@ func Check(cfg *config.Config) (decrypted bool, err error) {
 		return false, err
 	}
 	signIn := server.CheckSignIn(cfg, protector)
-	if noProtector != nil && errors.Is(signIn, keyfile.ErrNoPassphrase) { // a bundle's secrets are encrypted like its keys
+	// a bundle's secrets are encrypted like its keys
+	if noProtector != nil && errors.Is(signIn, keyfile.ErrNoPassphrase) {
 		signIn = nil
 	}
 	if err := errors.Join(readable(cfg), signIn); err != nil {
@@ -79,7 +80,10 @@ func checkDataDir(cfg *config.Config) error {
 	if err := datadir.CheckPlace(cfg.DataDir); err != nil {
 		return err
 	}
-	return datadir.Check(cfg.DataDir, registryConfig(cfg, feature.Keys{}, &federationRef{}, slog.New(slog.DiscardHandler)).Identity())
+	return datadir.Check(
+		cfg.DataDir,
+		registryConfig(cfg, feature.Keys{}, &federationRef{}, slog.New(slog.DiscardHandler)).Identity(),
+	)
 }
 
 // readable reports all files that are missing or have the wrong owner or mode.
@@ -103,7 +107,9 @@ func readable(cfg *config.Config) error {
 	}
 	for _, s := range cfg.HTTPOverTLCP() {
 		secret = append(secret, s.SignKey, s.EncryptKey)
-		open = append(open, slices.DeleteFunc([]string{s.Certificate, s.CA}, func(file string) bool { return file == "" })...)
+		open = append(open, slices.DeleteFunc([]string{s.Certificate, s.CA}, func(file string) bool {
+			return file == ""
+		})...)
 	}
 	var errs []error
 	for _, file := range secret {

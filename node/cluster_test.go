@@ -40,7 +40,11 @@ func TestSubjectKeySpreadsInsideTheCluster(t *testing.T) {
 		cfg.Keys.Subject = []string{filepath.Join(t.TempDir(), "subject.pem")}
 		key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], nodetest.Protector)
 		check(err)
-		holder, err := node.OpenIn(node.Environment{Network: nodes[2].Host, KeyRounds: 1}, cfg, slog.New(slog.DiscardHandler))
+		holder, err := node.OpenIn(
+			node.Environment{Network: nodes[2].Host, KeyRounds: 1},
+			cfg,
+			slog.New(slog.DiscardHandler),
+		)
 		check(err)
 		running, stop := context.WithCancel(ctx) // it may win an election, and must then do a leader's work
 		ended := make(chan error, 1)

@@ -64,7 +64,8 @@ func (n *Node) features() []feature.Feature {
 		s.ProtectorFeature(true),
 		feature.Step("opening the keys", n.openKeys),
 		signIn.Feature(),
-		feature.Step("listening for HTTP on api.listen", n.listen), // the most common failure; nothing has been written yet
+		// the most common failure; nothing has been written yet
+		feature.Step("listening for HTTP on api.listen", n.listen),
 		feature.Step("setting up HTTPS", s.OpenHTTPS),
 		feature.Step("setting up the cluster's TLS or TLCP", n.openClusterCertificate),
 		feature.Step("setting up TLCP for the federation", n.openFederationTLCP),
@@ -73,7 +74,9 @@ func (n *Node) features() []feature.Feature {
 		feature.Step("opening the audit log", func() error { return s.OpenAudit(s.Registry) }),
 
 		published.Feature(mirrored.Settings),
-		s.NationalFeature(func(ctx context.Context, chain [][]byte) error { return s.Registry.AcceptNational(ctx, chain) }),
+		s.NationalFeature(func(ctx context.Context, chain [][]byte) error {
+			return s.Registry.AcceptNational(ctx, chain)
+		}),
 		subjectKeys.Feature(verify.SubjectKeysConfig{Federation: peers}),
 		s.KnownKeysFeature(),
 		listChanges.Feature(),
@@ -89,7 +92,13 @@ func (n *Node) features() []feature.Feature {
 		n.federationFeature(subjectKeys, recorder, mirrored.FormatVersion),
 		directoryFeature(),
 		stores.Feature(),
-		asked.Feature(queries.FeatureConfig{Federation: peers, SubjectKeys: subjectKeys, Stores: stores.All, Objections: objected, Records: recorder}),
+		asked.Feature(queries.FeatureConfig{
+			Federation:  peers,
+			SubjectKeys: subjectKeys,
+			Stores:      stores.All,
+			Objections:  objected,
+			Records:     recorder,
+		}),
 		verifier.Feature(verify.Config{Health: &s.Published, Records: recorder, Leaving: uses.Leaving, Sender: asked}),
 		sharing.Feature(sharing.FeatureConfig{Queries: asked, Verifier: verifier, Tokens: signIn}),
 		issuing.Feature(issuing.FeatureConfig{Federation: peers, Records: recorder}),

@@ -22,7 +22,11 @@ type peers struct {
 }
 
 // federationFeature has no Close: Node.Close closes the federation before the features that it calls. records may be nil.
-func (n *Node) federationFeature(subjectKeys registry.SubjectKeys, records federation.Records, mirrorsRead func() uint64) feature.Feature {
+func (n *Node) federationFeature(
+	subjectKeys registry.SubjectKeys,
+	records federation.Records,
+	mirrorsRead func() uint64,
+) feature.Feature {
 	return feature.Feature{
 		Step: "starting the federation",
 		Open: func(h *feature.Host) (err error) {
@@ -84,7 +88,13 @@ func (p *peers) Provinces() []operate.ProvinceSync {
 			sync.Refusals[string(code)] = n
 		}
 		for _, q := range s.Peers {
-			peer := api.PeerState{ID: q.ID.String(), Connected: q.Connected, LastError: q.LastError, Undialable: q.Undialable, FormatVersion: q.Reads}
+			peer := api.PeerState{
+				ID:            q.ID.String(),
+				Connected:     q.Connected,
+				LastError:     q.LastError,
+				Undialable:    q.Undialable,
+				FormatVersion: q.Reads,
+			}
 			if !q.LastOK.IsZero() {
 				peer.LastOK = trust.TimeOf(q.LastOK)
 			}
@@ -94,7 +104,12 @@ func (p *peers) Provinces() []operate.ProvinceSync {
 			sync.Source = s.Source.String()
 		}
 		if c := s.CatchUp; c != nil {
-			sync.CatchUp = &api.CatchUp{Have: c.Have, Of: c.Of, LeavesPerSecond: uint64(c.LeavesPerSecond), Sources: []string{}}
+			sync.CatchUp = &api.CatchUp{
+				Have:            c.Have,
+				Of:              c.Of,
+				LeavesPerSecond: uint64(c.LeavesPerSecond),
+				Sources:         []string{},
+			}
 			for _, id := range c.Sources {
 				sync.CatchUp.Sources = append(sync.CatchUp.Sources, id.String())
 			}

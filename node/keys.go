@@ -55,15 +55,24 @@ func openKeys(cfg *config.Config, protector keyfile.Protector) (held feature.Key
 	if err := cmp.Or(errs...); err != nil {
 		return held, identity, err
 	}
-	if slices.ContainsFunc(held.Head, func(k *sm2sig.PrivateKey) bool { return k.Public().Equal(held.Secret.Public()) }) {
-		return held, identity, errors.New("the newest secret-N.pem is also a head key; run `hutong province key rotate secret`")
+	if slices.ContainsFunc(held.Head, func(k *sm2sig.PrivateKey) bool {
+		return k.Public().Equal(held.Secret.Public())
+	}) {
+		return held, identity, errors.New(
+			"the newest secret-N.pem is also a head key; run `hutong province key rotate secret`",
+		)
 	}
 	held.Storage, err = server.OpenStorageKeys(cfg, protector)
 	return held, identity, err
 }
 
 // loadLater adds a task for each file, and returns the slice that the tasks fill.
-func loadLater[K any](tasks *[]func() error, files []string, protector keyfile.Protector, load func(string, keyfile.Protector) (K, error)) []K {
+func loadLater[K any](
+	tasks *[]func() error,
+	files []string,
+	protector keyfile.Protector,
+	load func(string, keyfile.Protector) (K, error),
+) []K {
 	all := make([]K, len(files))
 	for i, file := range files {
 		*tasks = append(*tasks, func() (err error) {

@@ -42,7 +42,13 @@ func (n *Node) Addr() string { return n.server.Addr() }
 // deadlines returns the expiry times of the lists, heads and certificates that the node depends on.
 func (n *Node) deadlines() []expiry.Deadline {
 	s := n.server
-	return slices.Concat(expiry.Of(s.Published.View(), s.Now()), s.HTTPSDeadlines(), n.certificate.Deadlines(), n.pairDeadlines(), s.Settings.Config().HolidayDeadlines(s.Now()))
+	return slices.Concat(
+		expiry.Of(s.Published.View(), s.Now()),
+		s.HTTPSDeadlines(),
+		n.certificate.Deadlines(),
+		n.pairDeadlines(),
+		s.Settings.Config().HolidayDeadlines(s.Now()),
+	)
 }
 
 // Run serves until ctx ends or a component fails, and then stops the node. It returns nil after a clean shutdown.

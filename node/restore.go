@@ -27,7 +27,12 @@ import (
 
 // Restore rebuilds the data directory of a stopped node from a backup. It needs only the storage keys. It keeps the node's records of use,
 // and adds those of the backup. It reads file twice from its start.
-func Restore(cfg *config.Config, file io.ReadSeeker, how repair.RestoreOptions, log *slog.Logger) (backup.Label, error) {
+func Restore(
+	cfg *config.Config,
+	file io.ReadSeeker,
+	how repair.RestoreOptions,
+	log *slog.Logger,
+) (backup.Label, error) {
 	registry, err := replaceableRegistry(cfg, log)
 	if err != nil {
 		return backup.Label{}, err
@@ -39,15 +44,25 @@ func Restore(cfg *config.Config, file io.ReadSeeker, how repair.RestoreOptions, 
 	if err != nil {
 		return label, err
 	}
-	uses := records.Config{Dir: filepath.Join(cfg.DataDir, records.Folder), Own: cfg.Code(), Logger: log, FS: store.Disk, Keys: registry.Storage}
+	uses := records.Config{
+		Dir:    filepath.Join(cfg.DataDir, records.Folder),
+		Own:    cfg.Code(),
+		Logger: log,
+		FS:     store.Disk,
+		Keys:   registry.Storage,
+	}
 	before := filepath.Join(cfg.DataDir+datadir.BeforeRestore, records.Folder)
 	if err := store.MoveDir(store.Disk, before, uses.Dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		// This is only logged: the cluster is restored, and a second restore would delete the records.
-		log.Warn("cannot move the records of use into the restored data directory; move them before starting the node", "records", before, "error", err)
+		log.Warn("cannot move the records of use into the restored data directory; move them before starting the node",
+			"records", before, "error", err)
 		return label, nil
 	}
 	if err := restoreRecords(uses, file); err != nil {
-		return label, fmt.Errorf("the state is restored, but not the backup's records of use; restore again before you start the node: %w", err)
+		return label, fmt.Errorf(
+			"the state is restored, but not the backup's records of use; restore again before you start the node: %w",
+			err,
+		)
 	}
 	return label, nil
 }
@@ -86,14 +101,22 @@ func CheckListed(cfg *config.Config, saved *registry.View, newer *national.Docum
 		lists.National = newer
 	}
 	if !admission.Derive(lists, saved.Own, self).Listed {
-		return fmt.Errorf("no list names the new node %s, so other provinces would refuse it; keep the old ids (`hutong province node move`), "+
-			"or have the coordinator admit request.json and give the new list with --national", cfg.Node)
+		return fmt.Errorf(
+			"no list names the new node %s, so other provinces would refuse it; keep the old ids (`hutong province node move`), "+
+				"or have the coordinator admit request.json and give the new list with --national",
+			cfg.Node,
+		)
 	}
 	return nil
 }
 
 // Recover makes a cluster of one from a stopped node whose cluster permanently lost its majority: see repair.Recover.
-func Recover(ctx context.Context, cfg *config.Config, how repair.RecoverOptions, log *slog.Logger) (repair.Inspection, error) {
+func Recover(
+	ctx context.Context,
+	cfg *config.Config,
+	how repair.RecoverOptions,
+	log *slog.Logger,
+) (repair.Inspection, error) {
 	registry, err := replaceableRegistry(cfg, log)
 	if err != nil {
 		return repair.Inspection{}, err

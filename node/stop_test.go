@@ -32,7 +32,11 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 		check(stopping.Stop())
 		cfg := trusttest.Must(config.Load(stopping.ConfigFile))
 		cfg.Keys.Passphrase = stopping.Config.Keys.Passphrase
-		n := trusttest.Must(node.OpenIn(node.Environment{Network: stopping.Host, KeyRounds: stopping.KeyRounds}, cfg, stopping.Logger))
+		n := trusttest.Must(node.OpenIn(
+			node.Environment{Network: stopping.Host, KeyRounds: stopping.KeyRounds},
+			cfg,
+			stopping.Logger,
+		))
 		closing := make(chan struct{})
 		thawed := make(chan struct{})
 		defer close(thawed)
@@ -52,7 +56,8 @@ func TestStopWhileAFeatureHangs(t *testing.T) {
 		ended := make(chan error, 1)
 		go func() { ended <- n.Run(running) }()
 		check(nodetest.Until(ctx, "the node leads", func() (bool, error) {
-			return other.Client.ChangeMember(ctx, token, "transfer-leader", api.MemberChange{ID: cfg.Node}) == nil && n.Leads(), nil
+			return other.Client.ChangeMember(ctx, token, "transfer-leader", api.MemberChange{ID: cfg.Node}) == nil &&
+				n.Leads(), nil
 		}))
 
 		stop()

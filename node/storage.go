@@ -21,7 +21,9 @@ import (
 )
 
 // ErrNoStorageKey is returned when an operation needs a storage key and the node has none.
-var ErrNoStorageKey = errors.New("the node has no storage key: run `hutong province key rotate storage`, and install the new bundle")
+var ErrNoStorageKey = errors.New(
+	"the node has no storage key: run `hutong province key rotate storage`, and install the new bundle",
+)
 
 // StorageKeys opens the storage keys. Without any it returns nil, and needs neither a passphrase nor a key server.
 func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
@@ -38,10 +40,14 @@ func StorageKeys(cfg *config.Config) (*atrest.Keys, error) {
 
 // A StorageReport says which storage keys encrypt a data directory.
 type StorageReport struct {
-	State   cryptfs.KeyCounts `json:"state"`            // files
-	Records cryptfs.KeyCounts `json:"records"`          // files
-	RaftLog cryptfs.KeyCounts `json:"raftLog,omitzero"` // entries; nil from SurveyStorage
-	Copies  []string          `json:"copies,omitzero"`  // directories that a repair left behind; they are not examined and may be plain
+	// files
+	State cryptfs.KeyCounts `json:"state"`
+	// files
+	Records cryptfs.KeyCounts `json:"records"`
+	// entries; nil from SurveyStorage
+	RaftLog cryptfs.KeyCounts `json:"raftLog,omitzero"`
+	// directories that a repair left behind; they are not examined and may be plain
+	Copies []string `json:"copies,omitzero"`
 }
 
 // A database is one of a node's Pebble databases.
@@ -52,7 +58,10 @@ type database struct {
 
 func databasesOf(cfg *config.Config, keys *atrest.Keys) (state, uses database) {
 	c := consensus.Config{Dir: cfg.DataDir, Storage: keys}.Store()
-	return database{c.Files(), c.Dir}, database{records.Config{FS: store.Disk, Keys: keys}.Files(), filepath.Join(cfg.DataDir, records.Folder)}
+	return database{c.Files(), c.Dir}, database{
+		records.Config{FS: store.Disk, Keys: keys}.Files(),
+		filepath.Join(cfg.DataDir, records.Folder),
+	}
 }
 
 // Databases returns the format of the files of the state and of the records of use, by directory.
@@ -74,7 +83,10 @@ func checkStorage(cfg *config.Config, keys *atrest.Keys) error {
 func SurveyStorage(cfg *config.Config) (r StorageReport, err error) {
 	state, uses := databasesOf(cfg, nil)
 	for _, dir := range []string{
-		cfg.DataDir + datadir.BeforeRestore, cfg.DataDir + datadir.BeforeRecover, cfg.DataDir + datadir.Restoring, cfg.DataDir + datadir.Recovering,
+		cfg.DataDir + datadir.BeforeRestore,
+		cfg.DataDir + datadir.BeforeRecover,
+		cfg.DataDir + datadir.Restoring,
+		cfg.DataDir + datadir.Recovering,
 		uses.dir + local.DamagedSuffix,
 	} {
 		if _, err := os.Stat(dir); err == nil {

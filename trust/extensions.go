@@ -30,7 +30,8 @@ func (e Extensions) Check() error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(e)) { // so that all replicas name the same fault
 		if !characters.Only(name, characters.Lower+characters.Digits+".-", MaxExtensionNameBytes) {
-			return BadField("extensions", "name %.70q, want 1 to %d of a-z, 0-9, '.' and '-'", name, MaxExtensionNameBytes)
+			return BadField("extensions", "name %.70q, want 1 to %d of a-z, 0-9, '.' and '-'",
+				name, MaxExtensionNameBytes)
 		}
 		if n := len(e[name]); n < 1 || n > MaxExtensionBytes {
 			return BadField("extensions."+name, "%d bytes, want 1 to %d", n, MaxExtensionBytes)

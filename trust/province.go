@@ -20,7 +20,12 @@ func ParseProvince(s string) (Province, error) {
 
 // Valid reports whether p has the form of a code.
 func (p Province) Valid() bool {
-	return len(p) == 6 && p[0] >= '1' && p[0] <= '9' && p[1] >= '0' && p[1] <= '9' && strings.HasSuffix(string(p), "0000")
+	return len(p) == 6 &&
+		p[0] >= '1' &&
+		p[0] <= '9' &&
+		p[1] >= '0' &&
+		p[1] <= '9' &&
+		strings.HasSuffix(string(p), "0000")
 }
 
 // UnmarshalText reads a code as ParseProvince does.

@@ -10,40 +10,74 @@ type RefusalCode string
 
 // The reasons for which a document, a batch or an update is refused.
 const (
-	TooLarge              RefusalCode = "too-large"              // over the size limit, before any parsing
-	Malformed             RefusalCode = "malformed"              // fails strict parsing, or a rule about the document alone
-	UnsupportedVersion    RefusalCode = "unsupported-version"    // of a later format version than this program reads
-	BadSignature          RefusalCode = "bad-signature"          // a signature does not verify
-	UnknownKey            RefusalCode = "unknown-key"            // signed by no listed key
-	ThresholdMissed       RefusalCode = "threshold-missed"       // too few distinct listed keys signed
-	UnknownProvince       RefusalCode = "unknown-province"       // not in the national list
-	ForeignProvince       RefusalCode = "foreign-province"       // belongs to another province than required
-	UnknownAuthority      RefusalCode = "unknown-authority"      // no anchor of the list has this authority
-	Rollback              RefusalCode = "rollback"               // a number, size or time below the one already accepted
-	FastForward           RefusalCode = "fast-forward"           // a number further ahead than time allows
-	WrongEpoch            RefusalCode = "wrong-epoch"            // not the epoch that the national list names
-	WrongNumber           RefusalCode = "wrong-number"           // a batch's number is not the one expected
-	WrongSuccession       RefusalCode = "wrong-succession"       // does not continue the previous document
-	Equivocation          RefusalCode = "equivocation"           // contradicts a document signed before
-	FromFuture            RefusalCode = "from-future"            // a signed time further ahead than the skew
-	DigestMismatch        RefusalCode = "digest-mismatch"        // not the document that the head pins
-	RootMismatch          RefusalCode = "root-mismatch"          // the leaves do not give the pinned root
-	Incomplete            RefusalCode = "incomplete"             // data that the update depends on is missing
-	OverClaim             RefusalCode = "over-claim"             // asks for more than the national list grants
-	NotChained            RefusalCode = "not-chained"            // no certificate path to a national root
-	NotPinned             RefusalCode = "not-pinned"             // not the document whose digest the configuration names
-	NotReady              RefusalCode = "not-ready"              // the state lacks a prerequisite, such as a national list
-	Contradiction         RefusalCode = "contradiction"          // fields of one document contradict each other
-	KeyReused             RefusalCode = "key-reused"             // an idempotency key that was used for another request
-	BadToken              RefusalCode = "bad-token"              // an unknown, expired or used join token, or an access token that the leader rejects
-	MemberExists          RefusalCode = "member-exists"          // the id or address belongs to a current or former node
-	UnknownMember         RefusalCode = "unknown-member"         // no node of the cluster has this id
-	NoQuorum              RefusalCode = "no-quorum"              // the change would leave no reachable majority
-	Behind                RefusalCode = "behind"                 // the node has not caught up with the leader
-	HoldsRecords          RefusalCode = "holds-records"          // removing the node would lose records of use
-	UnauthenticatedLeaves RefusalCode = "unauthenticated-leaves" // too many leaves that no honest cluster would log
-	Expired               RefusalCode = "expired"                // past its expiry time
-	TooCostly             RefusalCode = "too-costly"             // checking it would exceed the work budget
+	// over the size limit, before any parsing
+	TooLarge RefusalCode = "too-large"
+	// fails strict parsing, or a rule about the document alone
+	Malformed RefusalCode = "malformed"
+	// of a later format version than this program reads
+	UnsupportedVersion RefusalCode = "unsupported-version"
+	// a signature does not verify
+	BadSignature RefusalCode = "bad-signature"
+	// signed by no listed key
+	UnknownKey RefusalCode = "unknown-key"
+	// too few distinct listed keys signed
+	ThresholdMissed RefusalCode = "threshold-missed"
+	// not in the national list
+	UnknownProvince RefusalCode = "unknown-province"
+	// belongs to another province than required
+	ForeignProvince RefusalCode = "foreign-province"
+	// no anchor of the list has this authority
+	UnknownAuthority RefusalCode = "unknown-authority"
+	// a number, size or time below the one already accepted
+	Rollback RefusalCode = "rollback"
+	// a number further ahead than time allows
+	FastForward RefusalCode = "fast-forward"
+	// not the epoch that the national list names
+	WrongEpoch RefusalCode = "wrong-epoch"
+	// a batch's number is not the one expected
+	WrongNumber RefusalCode = "wrong-number"
+	// does not continue the previous document
+	WrongSuccession RefusalCode = "wrong-succession"
+	// contradicts a document signed before
+	Equivocation RefusalCode = "equivocation"
+	// a signed time further ahead than the skew
+	FromFuture RefusalCode = "from-future"
+	// not the document that the head pins
+	DigestMismatch RefusalCode = "digest-mismatch"
+	// the leaves do not give the pinned root
+	RootMismatch RefusalCode = "root-mismatch"
+	// data that the update depends on is missing
+	Incomplete RefusalCode = "incomplete"
+	// asks for more than the national list grants
+	OverClaim RefusalCode = "over-claim"
+	// no certificate path to a national root
+	NotChained RefusalCode = "not-chained"
+	// not the document whose digest the configuration names
+	NotPinned RefusalCode = "not-pinned"
+	// the state lacks a prerequisite, such as a national list
+	NotReady RefusalCode = "not-ready"
+	// fields of one document contradict each other
+	Contradiction RefusalCode = "contradiction"
+	// an idempotency key that was used for another request
+	KeyReused RefusalCode = "key-reused"
+	// an unknown, expired or used join token, or an access token that the leader rejects
+	BadToken RefusalCode = "bad-token"
+	// the id or address belongs to a current or former node
+	MemberExists RefusalCode = "member-exists"
+	// no node of the cluster has this id
+	UnknownMember RefusalCode = "unknown-member"
+	// the change would leave no reachable majority
+	NoQuorum RefusalCode = "no-quorum"
+	// the node has not caught up with the leader
+	Behind RefusalCode = "behind"
+	// removing the node would lose records of use
+	HoldsRecords RefusalCode = "holds-records"
+	// too many leaves that no honest cluster would log
+	UnauthenticatedLeaves RefusalCode = "unauthenticated-leaves"
+	// past its expiry time
+	Expired RefusalCode = "expired"
+	// checking it would exceed the work budget
+	TooCostly RefusalCode = "too-costly"
 )
 
 // A Refusal is the result of a failed check, as opposed to a malfunction. Nothing was changed.

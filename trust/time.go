@@ -80,7 +80,10 @@ func ParseTime(s string) (Time, error) {
 	n := numbers
 	t := TimeOf(time.Date(n[0], time.Month(n[1]), n[2], n[3], n[4], n[5], 0, time.UTC))
 	if !ok || n[0] < 1 || t.String() != s { // time.Date normalizes 30 February to 2 March
-		return 0, fmt.Errorf("reading a time: %.40q, want RFC 3339 in UTC with whole seconds, such as 2026-11-22T08:00:00Z", s)
+		return 0, fmt.Errorf(
+			"reading a time: %.40q, want RFC 3339 in UTC with whole seconds, such as 2026-11-22T08:00:00Z",
+			s,
+		)
 	}
 	return t, nil
 }

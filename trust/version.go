@@ -8,7 +8,11 @@ package trust
 func CheckVersion[N ~int | ~uint8 | ~uint32 | ~uint64](what string, version, supported N) error {
 	switch {
 	case version > supported:
-		return Refuse(UnsupportedVersion, "%s: format version %d, but this program reads only version %d; install a newer release", what, version, supported)
+		return Refuse(
+			UnsupportedVersion,
+			"%s: format version %d, but this program reads only version %d; install a newer release",
+			what, version, supported,
+		)
 	case version < supported:
 		return Refuse(Malformed, "%s: format version %d, want %d", what, version, supported)
 	}

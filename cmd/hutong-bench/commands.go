@@ -74,12 +74,26 @@ per event. It then compares a province's catch-up rate with its own write rate.
 	c.Flags().IntVar(&o.Samples, "samples", 40, "number of revocations to time, idle and again under load")
 	c.Flags().IntSliceVar(&o.Events, "events", []int{100_000}, "numbers of events to catch up with")
 	c.Flags().IntVar(&o.Singles, "singles", 2_000, "number of single events to catch up with")
-	c.Flags().IntVar(&o.CacheMiB, "cache-mib", 0, "disk.cacheMiB during the catch-up; a small cache exposes other memory growth (default: the node's)")
-	overload := c.Flags().Duration("overload", 0, "instead offer twice the measured capacity for this long, and time revocations and the recovery")
+	c.Flags().IntVar(
+		&o.CacheMiB,
+		"cache-mib",
+		0,
+		"disk.cacheMiB during the catch-up; a small cache exposes other memory growth (default: the node's)",
+	)
+	overload := c.Flags().Duration(
+		"overload",
+		0,
+		"instead offer twice the measured capacity for this long, and time revocations and the recovery",
+	)
 	batch := c.Flags().Int("batch", 32, "with --overload: events in each batch of the load")
 	return measuring(c, func(ctx context.Context) (report, error) {
 		if *overload != 0 {
-			return bench.Overloaded(ctx, bench.OverloadOptions{Provinces: o.Provinces, Duration: *overload, Batch: *batch, Progress: progress})
+			return bench.Overloaded(ctx, bench.OverloadOptions{
+				Provinces: o.Provinces,
+				Duration:  *overload,
+				Batch:     *batch,
+				Progress:  progress,
+			})
 		}
 		return bench.Federation(ctx, o)
 	})
@@ -113,8 +127,12 @@ figure. PROGRAM is another hutong-bench, or etcd. etcd runs only the writes of r
 	o := bench.CompareOptions{Progress: progress}
 	c.Flags().StringVar(&o.Other, "with", "", "the other program")
 	c.Flags().IntVar(&o.Rounds, "rounds", 3, "number of runs of each benchmark with each program")
-	c.Flags().StringArrayVar(&o.Benches, "bench", []string{"verify --duration 1s", "registry --events 1000000", "federation --samples 20 --events 500000"},
-		"a benchmark with its flags; may be repeated")
+	c.Flags().StringArrayVar(
+		&o.Benches,
+		"bench",
+		[]string{"verify --duration 1s", "registry --events 1000000", "federation --samples 20 --events 500000"},
+		"a benchmark with its flags; may be repeated",
+	)
 	_ = c.MarkFlagRequired("with") // the flag exists
 	return measuring(c, func(ctx context.Context) (_ report, err error) {
 		for _, line := range o.Benches { // before the first one runs for minutes
@@ -142,7 +160,12 @@ func node() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return hutong.Run(c.Context(), cfg, slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})), nil)
+		return hutong.Run(
+			c.Context(),
+			cfg,
+			slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
+			nil,
+		)
 	}
 	return c
 }

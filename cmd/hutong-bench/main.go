@@ -43,7 +43,10 @@ func root() *cobra.Command {
 		}
 		return nil
 	}
-	c.AddCommand(verify(), registry(), federation(), mirrorCommand(), hostile(), recordsCommand(), syncCommand(), compare(), soakCommand(), node(), soakNode(), issuerProcess())
+	c.AddCommand(
+		verify(), registry(), federation(), mirrorCommand(), hostile(), recordsCommand(), syncCommand(),
+		compare(), soakCommand(), node(), soakNode(), issuerProcess(),
+	)
 	return c
 }
 

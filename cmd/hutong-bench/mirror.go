@@ -30,7 +30,12 @@ The mirror runs in a memory cgroup, which needs root or a delegated cgroup. With
 	c.Flags().IntVar(&o.Followers, "followers", 100, "number of idle followers")
 	c.Flags().IntVar(&o.LimitMB, "limit-mb", 512, "memory of the mirror's cgroup, in millions of bytes")
 	c.Flags().DurationVar(&o.Duration, "duration", 4*time.Second, "how long to measure each rate")
-	c.Flags().IntVar(&o.HeadInterval, "head-interval", 30, "seconds between the heads of a province; idle costs are measured over one interval")
+	c.Flags().IntVar(
+		&o.HeadInterval,
+		"head-interval",
+		30,
+		"seconds between the heads of a province; idle costs are measured over one interval",
+	)
 	return measuring(c, func(ctx context.Context) (report, error) {
 		self, err := os.Executable()
 		if err != nil {

@@ -40,7 +40,13 @@ func issuerProcess() *cobra.Command {
 		Hidden:             true,
 		DisableFlagParsing: true,
 		Run: func(_ *cobra.Command, args []string) {
-			os.Exit(cli.Run(cli.Root(issuer.Command()), append([]string{"issuer"}, args...), os.Stdin, os.Stdout, os.Stderr))
+			os.Exit(cli.Run(
+				cli.Root(issuer.Command()),
+				append([]string{"issuer"}, args...),
+				os.Stdin,
+				os.Stdout,
+				os.Stderr,
+			))
 		},
 	}
 }

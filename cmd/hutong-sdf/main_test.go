@@ -57,7 +57,14 @@ func start(t *testing.T, short bool) rig {
 	device := t.TempDir()
 	dir := t.TempDir()
 	t.Setenv("SDF_DOUBLE", device)
-	s := &sdf.Settings{Program: must(os.Executable()), Library: filepath.Join(device, "libdouble.so"), MasterIndex: 1, Sessions: 3, TimeoutSeconds: 5, ShortDecrypt: short}
+	s := &sdf.Settings{
+		Program:        must(os.Executable()),
+		Library:        filepath.Join(device, "libdouble.so"),
+		MasterIndex:    1,
+		Sessions:       3,
+		TimeoutSeconds: 5,
+		ShortDecrypt:   short,
+	}
 	gcc := exec.Command("gcc", "-shared", "-fPIC", "-o", s.Library, "testdata/double.c", "-lcrypto")
 	if short {
 		gcc.Args = append(gcc.Args, "-DSHORT_DECRYPT")
@@ -68,7 +75,11 @@ func start(t *testing.T, short bool) rig {
 	if err := keyserver.CreateWith(dir, pin, s); err != nil {
 		t.Fatal(err)
 	}
-	return rig{keyservertest.Serve(t, keyserver.Config{Dir: dir, Passphrase: pin, Indexes: []uint32{1, 2, 3}}), t, device}
+	return rig{
+		keyservertest.Serve(t, keyserver.Config{Dir: dir, Passphrase: pin, Indexes: []uint32{1, 2, 3}}),
+		t,
+		device,
+	}
 }
 
 func (r rig) want(what string, got, want error) {
@@ -109,14 +120,19 @@ func TestKeysInTheDevice(t *testing.T) {
 		wrapped := must(r.Client.Wrap(keyclient.RoleSecret, "", secret))
 		imported := must(r.Client.Open(must(r.Client.Import(keyclient.RoleHead, "", trusttest.NewKey()))))
 		r.Restart()
-		r.want("a key at the master index or a used one", errOf(r.Client.Generate(keyclient.RoleEncryption, "")), keyclient.ErrRefused)
+		r.want(
+			"a key at the master index or a used one",
+			errOf(r.Client.Generate(keyclient.RoleEncryption, "")),
+			keyclient.ErrRefused,
+		)
 		r.want("a head", keyservertest.SignHead(head, "310000", 1, 1, 0), nil)
 		r.want("a rival", keyservertest.SignHead(head, "310000", 1, 1, 1), keyclient.ErrRefused)
 		r.want("an imported key", keyservertest.SignHead(imported, "310000", 1, 2, 0), nil)
 
 		ciphertext := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2))
 		node := r.Sibling(t, keyclient.NodeRoles).Client
-		if !bytes.Equal(must(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), secret) || !bytes.Equal(must(node.Unwrap(wrapped)), secret) {
+		if !bytes.Equal(must(encryption.Decrypt(ciphertext, sm2sig.C1C3C2)), secret) ||
+			!bytes.Equal(must(node.Unwrap(wrapped)), secret) {
 			t.Error("the device returned another secret")
 		}
 		for _, at := range []int{100, 10} { // C2, then C1
@@ -136,7 +152,13 @@ func TestFaultsOfTheDevice(t *testing.T) {
 	ciphertext := must(encryption.Public().Encrypt(secret, sm2sig.C1C3C2))
 	wrapped := must(r.Client.Wrap(keyclient.RoleSecret, "", secret))
 	var number uint64
-	for fault, reason := range map[string]string{"pull": "SDF_", "crash": "EOF", "garble": "not match", "other": "not match", "hang": "timeout"} {
+	for fault, reason := range map[string]string{
+		"pull":   "SDF_",
+		"crash":  "EOF",
+		"garble": "not match",
+		"other":  "not match",
+		"hang":   "timeout",
+	} {
 		number++
 		r.during(fault, func() {
 			err := keyservertest.SignHead(head, "310000", 1, number, 0)
@@ -165,7 +187,11 @@ func TestFaultsOfTheDevice(t *testing.T) {
 		if attempts := len(must(os.ReadFile(filepath.Join(r.device, "new-pin")))); attempts != 1 {
 			t.Errorf("the key server tried a wrong PIN %d times, want 1", attempts)
 		}
-		r.want("a wrong PIN at the start", errOf(keyserver.Open(keyserver.Config{Dir: clone, Passphrase: pin})), sdf.ErrPIN)
+		r.want(
+			"a wrong PIN at the start",
+			errOf(keyserver.Open(keyserver.Config{Dir: clone, Passphrase: pin})),
+			sdf.ErrPIN,
+		)
 	})
 }
 
@@ -174,7 +200,11 @@ func TestHeadsAreSignedSideBySide(t *testing.T) {
 	head, _ := r.Key(keyclient.RoleHead)
 	gate := must(os.Open(r.device))
 	fifo := filepath.Join(r.device, "meet")
-	r.want("closing the gate", errors.Join(syscall.Flock(int(gate.Fd()), syscall.LOCK_EX), syscall.Mkfifo(fifo, 0o600)), nil)
+	r.want(
+		"closing the gate",
+		errors.Join(syscall.Flock(int(gate.Fd()), syscall.LOCK_EX), syscall.Mkfifo(fifo, 0o600)),
+		nil,
+	)
 	arrivals := must(os.OpenFile(fifo, os.O_RDWR, 0))
 	defer arrivals.Close()
 	var group sync.WaitGroup

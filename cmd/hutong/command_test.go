@@ -37,7 +37,13 @@ func TestStoppedNodeWantsItsUser(t *testing.T) {
 		"node compact",
 	} {
 		var errs strings.Builder
-		code := cli.Run(rootCommand(), append(strings.Fields(args), "--config", file), strings.NewReader(""), io.Discard, &errs)
+		code := cli.Run(
+			rootCommand(),
+			append(strings.Fields(args), "--config", file),
+			strings.NewReader(""),
+			io.Discard,
+			&errs,
+		)
 		if code != cli.ExitCouldNotRun || !strings.Contains(errs.String(), "runuser -u 54321 --") {
 			t.Errorf("hutong %s = %d, %q, want %d and runuser", args, code, errs.String(), cli.ExitCouldNotRun)
 		}

@@ -90,7 +90,10 @@ func TestUnit(t *testing.T) {
 			t.Errorf("%s of the unit = %q, want %q once", key, got, want)
 		}
 	}
-	if got, want := unit["Service.SystemCallFilter"], []string{"@system-service", "~@privileged"}; !slices.Equal(got, want) {
+	if got, want := unit["Service.SystemCallFilter"], []string{
+		"@system-service",
+		"~@privileged",
+	}; !slices.Equal(got, want) {
 		t.Errorf("SystemCallFilter of the unit = %q, want %q", got, want)
 	}
 	if got := unit["Install.WantedBy"]; !slices.Equal(got, []string{"multi-user.target"}) {
@@ -105,12 +108,27 @@ func TestUnit(t *testing.T) {
 		return d
 	}
 	// The node first asks for more time when it starts to open. A watchdog check must fit into a third of the interval.
-	for key, least := range map[string]time.Duration{"TimeoutStartSec": 30 * time.Second, "TimeoutStopSec": 40 * time.Second, "WatchdogSec": 30 * time.Second, "RestartSec": time.Second} {
+	for key, least := range map[string]time.Duration{
+		"TimeoutStartSec": 30 * time.Second,
+		"TimeoutStopSec":  40 * time.Second,
+		"WatchdogSec":     30 * time.Second,
+		"RestartSec":      time.Second,
+	} {
 		if got := seconds(key); got < least {
 			t.Errorf("%s of the unit = %s, want at least %s", key, got, least)
 		}
 	}
-	want := fmt.Sprintf("%d %d %d %d %d %d %d %d", consensus.ExitStorage, consensus.ExitDiskFull, consensus.ExitState, consensus.ExitWiped, consensus.ExitRemoved, consensus.ExitDuplicate, consensus.ExitDiverged, consensus.ExitNewer)
+	want := fmt.Sprintf(
+		"%d %d %d %d %d %d %d %d",
+		consensus.ExitStorage,
+		consensus.ExitDiskFull,
+		consensus.ExitState,
+		consensus.ExitWiped,
+		consensus.ExitRemoved,
+		consensus.ExitDuplicate,
+		consensus.ExitDiverged,
+		consensus.ExitNewer,
+	)
 	if got := unit["Service.RestartPreventExitStatus"]; len(got) != 1 || got[0] != want {
 		t.Errorf("RestartPreventExitStatus = %q, want the exit codes that need somebody to act, %q", got, want)
 	}
@@ -178,9 +196,16 @@ func TestCompose(t *testing.T) {
 	nodes := map[string]int{}
 	addresses := map[string]string{}
 	for name, s := range c.Services {
-		if s.User != "${HUTONG_USER}" || s.Image != "${HUTONG_IMAGE}" || !s.ReadOnly || s.Privileged ||
-			!slices.Equal(s.CapDrop, []string{"ALL"}) || !slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {
-			t.Errorf("%s: user %q, image %q, read_only %v, privileged %v, cap_drop %q, security_opt %q, want no privilege", name, s.User, s.Image, s.ReadOnly, s.Privileged, s.CapDrop, s.SecurityOpt)
+		if s.User != "${HUTONG_USER}" ||
+			s.Image != "${HUTONG_IMAGE}" ||
+			!s.ReadOnly ||
+			s.Privileged ||
+			!slices.Equal(s.CapDrop, []string{"ALL"}) ||
+			!slices.Equal(s.SecurityOpt, []string{"no-new-privileges:true"}) {
+			t.Errorf(
+				"%s: user %q, image %q, read_only %v, privileged %v, cap_drop %q, security_opt %q, want no privilege",
+				name, s.User, s.Image, s.ReadOnly, s.Privileged, s.CapDrop, s.SecurityOpt,
+			)
 		}
 		province, _, _ := strings.Cut(name, "-")
 		nodes[province]++
@@ -211,7 +236,10 @@ func TestCompose(t *testing.T) {
 			t.Errorf("%s: command %q, want the node with /etc/hutong/node.yaml", name, s.Command)
 		}
 		check := s.Healthcheck.Test
-		if len(check) < 3 || check[0] != "CMD" || check[1] != "/hutong" || check[len(check)-1] != "http://127.0.0.1:8102" {
+		if len(check) < 3 ||
+			check[0] != "CMD" ||
+			check[1] != "/hutong" ||
+			check[len(check)-1] != "http://127.0.0.1:8102" {
 			t.Fatalf("%s: health check %q, want the image's own program without a shell", name, check)
 		}
 		mustRun(t, append(check[2:], "--help"))

@@ -24,7 +24,10 @@ const (
 func commandsOn(text, prefix string) (all []string) {
 	for line := range strings.Lines(text) {
 		if command, people, _ := strings.Cut(strings.TrimSpace(line), " # "); strings.HasPrefix(command, prefix) {
-			all = append(all, slices.Repeat([]string{strings.TrimSuffix(command, " &")}, 1+strings.Count(people, ","))...)
+			all = append(
+				all,
+				slices.Repeat([]string{strings.TrimSuffix(command, " &")}, 1+strings.Count(people, ","))...,
+			)
 		}
 	}
 	return all
@@ -44,8 +47,11 @@ func TestJourneysAreShort(t *testing.T) {
 		{"authority", append(commandsOn(day, "hutong use 11"), commandsOn(day, "hutong issuer ")...), 4, 2},
 	} {
 		text := strings.Join(journey.lines, "\n")
-		if len(journey.lines) == 0 || len(journey.lines) > journey.commands || strings.Count(text, " --") > journey.flags {
-			t.Errorf("the %s may type %d commands with %d flags, and types\n%s", journey.role, journey.commands, journey.flags, text)
+		if len(journey.lines) == 0 ||
+			len(journey.lines) > journey.commands ||
+			strings.Count(text, " --") > journey.flags {
+			t.Errorf("the %s may type %d commands with %d flags, and types\n%s",
+				journey.role, journey.commands, journey.flags, text)
 		}
 		for _, line := range journey.lines {
 			if !slices.Contains(commandsOn(day, "hutong "), line) {
@@ -58,7 +64,10 @@ func TestJourneysAreShort(t *testing.T) {
 // The settings in the report's items and remedies exist. TestTextsNameWhatExists checks the commands.
 func TestAssessmentNamesWhatExists(t *testing.T) {
 	var text []byte
-	for _, file := range append(trusttest.Must(filepath.Glob("../internal/assess/*.go")), "../internal/assess/items.txt") {
+	for _, file := range append(
+		trusttest.Must(filepath.Glob("../internal/assess/*.go")),
+		"../internal/assess/items.txt",
+	) {
 		text = append(text, trusttest.Must(os.ReadFile(file))...)
 	}
 	settings := regexp.MustCompile("`(\\w+\\.\\w+)`").FindAllStringSubmatch(string(text), -1)

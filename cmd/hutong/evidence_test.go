@@ -45,7 +45,12 @@ func TestEvidenceIsVerifiedOffline(t *testing.T) {
 		{"proof", []string{file(sign(other))}, 0, "PROVED, 330000: two heads 1:"},
 		{"pinned", []string{file(sign(other)), "--pin", w.National().Digest.String()}, 0, "PROVED"},
 		{"no proof", []string{file(first.Raw)}, 1, "NOT PROVED, 330000: malformed: "},
-		{"forged", []string{file(consensustest.Must(other.Sign(consensustest.Key("thief"))))}, 1, "NOT PROVED, 330000: unknown-key: "},
+		{
+			"forged",
+			[]string{file(consensustest.Must(other.Sign(consensustest.Key("thief"))))},
+			1,
+			"NOT PROVED, 330000: unknown-key: ",
+		},
 		{"another list than pinned", []string{file(sign(other)), "--pin", strings.Repeat("00", 32)}, 1, ""},
 		{"no file", []string{"nothing.json"}, 3, ""},
 	} {
@@ -53,11 +58,18 @@ func TestEvidenceIsVerifiedOffline(t *testing.T) {
 		args := append([]string{"evidence", "--national-list", list}, test.args...)
 		got := clitest.Run(operate.EvidenceCommand(), args, strings.NewReader(""), &out, &errs)
 		if got != test.code || !strings.Contains(out.String(), test.want) {
-			t.Errorf("%s: exit code %d with %q and %q, want %d with %q", test.name, got, out.String(), errs.String(), test.code, test.want)
+			t.Errorf("%s: exit code %d with %q and %q, want %d with %q",
+				test.name, got, out.String(), errs.String(), test.code, test.want)
 		}
 	}
 	var out, errs bytes.Buffer
-	clitest.Run(operate.EvidenceCommand(), []string{"evidence", "--national-list", list, file(sign(other)), "-o", "json"}, strings.NewReader(""), &out, &errs)
+	clitest.Run(
+		operate.EvidenceCommand(),
+		[]string{"evidence", "--national-list", list, file(sign(other)), "-o", "json"},
+		strings.NewReader(""),
+		&out,
+		&errs,
+	)
 	var said struct{ Proofs []struct{ Proved bool } }
 	if err := json.Unmarshal(out.Bytes(), &said); err != nil || len(said.Proofs) != 1 || !said.Proofs[0].Proved {
 		t.Errorf("-o json = %q, %v, want one proof that holds", out.String(), err)

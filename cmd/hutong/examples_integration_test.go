@@ -15,7 +15,14 @@ import (
 
 // addresses replaces those in an example by free ones of this machine.
 var addresses = strings.NewReplacer(
-	"http://127.0.0.1:8101", "$SH_API", "http://127.0.0.1:8301", "$ZJ_API", "127.0.0.1:8200", "$STORE", "add 10.31.0.4", "add 127.0.0.1",
+	"http://127.0.0.1:8101",
+	"$SH_API",
+	"http://127.0.0.1:8301",
+	"$ZJ_API",
+	"127.0.0.1:8200",
+	"$STORE",
+	"add 10.31.0.4",
+	"add 127.0.0.1",
 )
 
 // TestExamples runs the examples against real nodes. In a story, "example NAME" stands for a shell that runs that line of the help.

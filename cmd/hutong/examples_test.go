@@ -78,7 +78,9 @@ func TestExamplesParse(t *testing.T) {
 
 var (
 	includeLine = regexp.MustCompile(`(?m)^include (\w+)$`)
-	exampleLine = regexp.MustCompile(`(?m)^(|confirmed |exec |code \d+ |eventually \d+ )example ([a-z\d -]*[a-z\d])(?: \+((?: [^&\s]+)+))?`)
+	exampleLine = regexp.MustCompile(
+		`(?m)^(|confirmed |exec |code \d+ |eventually \d+ )example ([a-z\d -]*[a-z\d])(?: \+((?: [^&\s]+)+))?`,
+	)
 )
 
 // readStories returns the scripts in testdata/examples by file name. The line "include NAME" stands for the content of NAME.txt.

@@ -19,7 +19,13 @@ func existing(ts *testscript.TestScript, _ bool, args []string) {
 	p := pkitest.New(t, ts.MkAbs("pki"), pkitest.Options{Authorities: number(ts, args[0])})
 	p.WriteLicences(ts.MkAbs("licences"), 1)
 	office := p.Authorities[0]
-	renewed := p.Issue(pkitest.Profile{Name: office.Name, Code: office.Code, KeyOf: office, From: time.Now().Add(-time.Hour), Until: office.Until.AddDate(1, 0, 0)})
+	renewed := p.Issue(pkitest.Profile{
+		Name:  office.Name,
+		Code:  office.Code,
+		KeyOf: office,
+		From:  time.Now().Add(-time.Hour),
+		Until: office.Until.AddDate(1, 0, 0),
+	})
 	company := p.Issue(pkitest.Profile{Name: "示例公司", Code: p.Code("91", 0)})
 	old := pkitest.Licence{Signer: office, Serial: 1}
 	ts.Check(os.Mkdir(ts.MkAbs("cas"), 0o700))

@@ -30,7 +30,11 @@ func makeCRL(ts *testscript.TestScript, _ bool, args []string) {
 	key, err := keyfile.LoadSM2(dir+"/keys/ca.pem", keyfile.Under(ts.Getenv("HUTONG_PASSPHRASE")))
 	ts.Check(err)
 	now := trust.TimeOf(time.Now())
-	t := certs.CRLTemplate{Number: big.NewInt(int64(number(ts, args[2]))), ThisUpdate: now, NextUpdate: now.Add(24 * time.Hour)}
+	t := certs.CRLTemplate{
+		Number:     big.NewInt(int64(number(ts, args[2]))),
+		ThisUpdate: now,
+		NextUpdate: now.Add(24 * time.Hour),
+	}
 	spoil := ""
 	for _, arg := range args[3:] {
 		name, value, given := strings.Cut(arg, "=")

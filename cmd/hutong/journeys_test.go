@@ -83,8 +83,15 @@ type journey struct {
 
 func newJourney(t *testing.T, authorities int) *journey {
 	j := &journey{stage: newStage(t), directory: servers.ForTest(t, servers.StartLDAP)}
-	j.databases = [...]*servers.Database{servers.ForTest(t, servers.StartPostgreSQL), servers.ForTest(t, servers.StartMariaDB)}
-	j.pki = pkitest.New(t, t.TempDir(), pkitest.Options{Authorities: authorities, Partitions: 4, LDAP: "ldap://" + j.directory.Address})
+	j.databases = [...]*servers.Database{
+		servers.ForTest(t, servers.StartPostgreSQL),
+		servers.ForTest(t, servers.StartMariaDB),
+	}
+	j.pki = pkitest.New(t, t.TempDir(), pkitest.Options{
+		Authorities: authorities,
+		Partitions:  4,
+		LDAP:        "ldap://" + j.directory.Address,
+	})
 	j.put("coordinator", "root.pem", trusttest.Must(os.ReadFile(j.pki.Root.File)))
 	j.put("workstation", "cas/ca.pem", trusttest.Must(os.ReadFile(j.pki.CA.File)))
 	for partition := range j.pki.Partitions {
@@ -94,10 +101,12 @@ func newJourney(t *testing.T, authorities int) *journey {
 	var statements [2]strings.Builder
 	for i, a := range j.pki.Authorities {
 		sql := &statements[i%2]
-		fmt.Fprintf(sql, "CREATE TABLE %s (id int PRIMARY KEY, zzbs varchar(128), zt varchar(8), gxsj %s);", tableOf(i), [...]string{"timestamptz", "datetime"}[i%2])
+		fmt.Fprintf(sql, "CREATE TABLE %s (id int PRIMARY KEY, zzbs varchar(128), zt varchar(8), gxsj %s);",
+			tableOf(i), [...]string{"timestamptz", "datetime"}[i%2])
 		for n, status := range []string{"正常", "正常", "吊销"} {
 			id := j.pki.Identifier(pkitest.Licence{Signer: a, Serial: n + 1})
-			fmt.Fprintf(sql, "INSERT INTO %s VALUES (%d, '%s', '%s', now() - INTERVAL '30' DAY);", tableOf(i), n+1, id, status)
+			fmt.Fprintf(sql, "INSERT INTO %s VALUES (%d, '%s', '%s', now() - INTERVAL '30' DAY);",
+				tableOf(i), n+1, id, status)
 			j.newest[licenceOf(a, n+1)] = j.path("workstation", licenceOf(a, n+1))
 		}
 	}
@@ -130,7 +139,12 @@ func (s *stage) awaitNodes(string) {
 
 func (j *journey) firstDay() {
 	n := len(j.pki.Authorities)
-	page := strings.NewReplacer(" 202", fmt.Sprint(" ", n+2), " 600", fmt.Sprint(" ", 3*n)).Replace(string(trusttest.Must(os.ReadFile(firstDayPage))))
+	page := strings.NewReplacer(
+		" 202",
+		fmt.Sprint(" ", n+2),
+		" 600",
+		fmt.Sprint(" ", 3*n),
+	).Replace(string(trusttest.Must(os.ReadFile(firstDayPage))))
 	query := regexp.MustCompile("`(SELECT .*) licences`").FindStringSubmatch(page)[1]
 	prepare := func(who string, i int) {
 		j.put(who, "database.url", []byte(j.databases[i%2].Address))
@@ -174,7 +188,9 @@ func (j *journey) editInExcel(string) {
 }
 
 func readRows(path string) [][]string {
-	return trusttest.Must(csv.NewReader(bytes.NewReader(bytes.TrimPrefix(trusttest.Must(os.ReadFile(path)), []byte("\ufeff")))).ReadAll())
+	return trusttest.Must(
+		csv.NewReader(bytes.NewReader(bytes.TrimPrefix(trusttest.Must(os.ReadFile(path)), []byte("\ufeff")))).ReadAll(),
+	)
 }
 
 // verifyAll checks the verdict on every licence in the other province.
@@ -207,7 +223,9 @@ func (j *journey) verifyAtMirror() {
 func (j *journey) seeOverdue() {
 	ca := x509.NewCertPool()
 	ca.AppendCertsFromPEM(trusttest.Must(os.ReadFile(j.path("workstation", "https-ca.pem"))))
-	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca}, DisableKeepAlives: true}}
+	client := http.Client{
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca}, DisableKeepAlives: true},
+	}
 	overdue := regexp.MustCompile(`(?m)^hutong_authority_heartbeat_overdue.* 1$`)
 	if !within(3*time.Minute, func() bool {
 		response := trusttest.Must(client.Get(j.addresses.Replace("https://10.31.0.1:8100/metrics")))
@@ -229,7 +247,11 @@ func (j *journey) routine(operator, laptopFlags string) {
 	j.must(lost.job.Process.Kill())
 	<-lost.job.ended
 	delete(j.people, lost.name)
-	j.line("workstation", "hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"), "310000-3  vote  …unhealthy…\n")
+	j.line(
+		"workstation",
+		"hutong status members --node "+j.addresses.Replace("https://10.31.0.1:8100"),
+		"310000-3  vote  …unhealthy…\n",
+	)
 	j.play("workstation", section(j.T, routinePage, "Finding out what is wrong"))
 	j.play("workstation", section(j.T, nodesPage, "A node whose data is lost"))
 	if !within(3*time.Minute, func() bool {
@@ -260,7 +282,8 @@ func (j *journey) checkToken(want string) {
 	hall := trusttest.Must(profile.Read(j.path("workstation", "hall.profile")))
 	j.put("hall", "hall.token", []byte(hall.Token))
 	for _, address := range append(hall.Nodes, mirrorAddress) {
-		query := "hutong query status --token-file hall.token " + j.pki.Identifier(pkitest.Licence{Signer: j.pki.Authorities[1], Serial: 1})
+		query := "hutong query status --token-file hall.token " +
+			j.pki.Identifier(pkitest.Licence{Signer: j.pki.Authorities[1], Serial: 1})
 		if out, _ := j.run(j.person("hall"), query+j.at(address)); !strings.Contains(out, want) {
 			j.Fatalf("%s answers the hall's token with\n%swant %q", address, out, want)
 		}
@@ -280,7 +303,12 @@ func (j *journey) restore(suffix string, restored func(string)) {
 	j.play("workstation", section(j.T, backupPage, "All data is lost"))
 	j.checkToken(refused)
 	j.line("workstation", "hutong use ./hutong.profile", "")
-	j.expect(j.person("workstation"), "hutong verify "+licenceOf(j.pki.Authorities[0], 1), 1, "  credential-revoked: …\n")
+	j.expect(
+		j.person("workstation"),
+		"hutong verify "+licenceOf(j.pki.Authorities[0], 1),
+		1,
+		"  credential-revoked: …\n",
+	)
 }
 
 // maintain plays the work that is due with a new release, and every two years.

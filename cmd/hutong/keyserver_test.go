@@ -38,7 +38,10 @@ func TestScriptsWithAKeyServer(t *testing.T) {
 }
 
 func TestKeyServerProcess(t *testing.T) {
-	mustRun(t, append(strings.Fields(readUnit(t, "../../deploy/hutong-keys.service")["Service.ExecStart"][0])[1:], "--help"))
+	mustRun(
+		t,
+		append(strings.Fields(readUnit(t, "../../deploy/hutong-keys.service")["Service.ExecStart"][0])[1:], "--help"),
+	)
 	dir := t.TempDir()
 	passphrase := []byte(keyservertest.Passphrase)
 	if err := keyserver.Create(dir, passphrase); err != nil {

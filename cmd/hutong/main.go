@@ -31,7 +31,13 @@ func main() { os.Exit(cli.Run(rootCommand(), os.Args[1:], os.Stdin, os.Stdout, o
 func rootCommand() *cobra.Command {
 	root := cli.Root(slices.Concat(
 		cli.Section("To try it:", trial.DemoCommand()),
-		cli.Section("For verifiers:", verify.Command(operate.EvidenceCommand()), verify.QueryCommand(), verify.UseCommand(), verify.LoginCommand()),
+		cli.Section(
+			"For verifiers:",
+			verify.Command(operate.EvidenceCommand()),
+			verify.QueryCommand(),
+			verify.UseCommand(),
+			verify.LoginCommand(),
+		),
 		cli.Section("For issuing authorities:", issuer.Command(), services.StoreCommand(), services.AdapterCommand()),
 		cli.Section("For provincial operators:",
 			province.Command(), operate.NodeCommand(), operate.StatusCommand(), operate.DoctorCommand(),

@@ -34,7 +34,8 @@ func TestMain(m *testing.M) {
 	if _, set := os.LookupEnv("HUTONG_LANG"); !set { // a script may choose another
 		os.Setenv("HUTONG_LANG", "en")
 	}
-	if name := strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe"); name != "hutong" && name != "node-tomorrow" { // a script sets its own
+	// a script sets its own
+	if name := strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe"); name != "hutong" && name != "node-tomorrow" {
 		os.Setenv("XDG_CONFIG_HOME", noProfile)
 	}
 	testscript.Main(m, map[string]func(){"hutong": main, "node-tomorrow": nodeTomorrow})
@@ -113,7 +114,8 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 			want := number(ts, args[0])
 			got := exitOf(ts.Exec(args[1], args[2:]...))
 			if got != want {
-				ts.Fatalf("%v: exit code %d, want %d\n%s%s", args[1:], got, want, ts.ReadFile("stdout"), ts.ReadFile("stderr"))
+				ts.Fatalf("%v: exit code %d, want %d\n%s%s",
+					args[1:], got, want, ts.ReadFile("stdout"), ts.ReadFile("stderr"))
 			}
 		},
 		// eventually N PROGRAM ARG…: retries until the exit code is N.
@@ -125,7 +127,8 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 				return got == want
 			})
 			if !met {
-				ts.Fatalf("%v: exit code still %d after three minutes, want %d\n%s%s", args[1:], got, want, ts.ReadFile("stdout"), ts.ReadFile("stderr"))
+				ts.Fatalf("%v: exit code still %d after three minutes, want %d\n%s%s",
+					args[1:], got, want, ts.ReadFile("stdout"), ts.ReadFile("stderr"))
 			}
 		},
 		// shows REGEXP PROGRAM ARG…: retries until the program succeeds and its output matches.
@@ -135,7 +138,8 @@ func scriptCommands() map[string]func(*testscript.TestScript, bool, []string) {
 				return ts.Exec(args[1], args[2:]...) == nil && wanted.MatchString(ts.ReadFile("stdout"))
 			})
 			if !met {
-				ts.Fatalf("%v: does not print %q within a minute\n%s%s", args[1:], args[0], ts.ReadFile("stdout"), ts.ReadFile("stderr"))
+				ts.Fatalf("%v: does not print %q within a minute\n%s%s",
+					args[1:], args[0], ts.ReadFile("stdout"), ts.ReadFile("stderr"))
 			}
 		},
 		// unpack DIR NAME…

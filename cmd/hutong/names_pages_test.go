@@ -51,8 +51,10 @@ func TestPagesNameWhatExists(t *testing.T) {
 
 // names has what the product defines. Comments and tests define nothing.
 type names struct {
-	words  map[string]bool // Go's identifiers and short strings, the names in its tags, file names, and the words of other source files
-	routes []string        // as "METHOD /path"
+	// Go's identifiers and short strings, the names in its tags, file names, and the words of other source files
+	words map[string]bool
+	// as "METHOD /path"
+	routes []string
 }
 
 // domainPrefix starts the texts that separate the uses of a digest or a key. They look like routes.
@@ -68,7 +70,9 @@ var (
 	// A flag; a reason or another code; a metric; a setting or a member of JSON.
 	singleName = regexp.MustCompile(`^(--[a-z][\w-]*|[a-z]+(-[a-z]+)+$|hutong_\w+[a-z]$|[a-z]+([A-Z]\w*)+$)`)
 	dottedName = regexp.MustCompile(`^[a-z]\w*(\.[a-z]\w*)+$`)
-	fileName   = regexp.MustCompile(`\.(go|js|json|md|pem|yaml|yml|txt|csv|log|tar|token|secret|profile|url|sql|sh|py|xml|html|backup|ofd|pdf|passphrase|csr|sock)$`)
+	fileName   = regexp.MustCompile(
+		`\.(go|js|json|md|pem|yaml|yml|txt|csv|log|tar|token|secret|profile|url|sql|sh|py|xml|html|backup|ofd|pdf|passphrase|csr|sock)$`,
+	)
 )
 
 func readNames(t *testing.T) (known names, pages map[string]string) {
@@ -80,7 +84,8 @@ func readNames(t *testing.T) (known names, pages map[string]string) {
 	}
 	repository := os.DirFS("../..")
 	err := fs.WalkDir(repository, ".", func(file string, entry fs.DirEntry, err error) error {
-		if err != nil || (entry.IsDir() && slices.Contains([]string{".git", "testdata", "bin", "findings"}, entry.Name())) {
+		if err != nil ||
+			(entry.IsDir() && slices.Contains([]string{".git", "testdata", "bin", "findings"}, entry.Name())) {
 			return cmp.Or(err, fs.SkipDir)
 		}
 		extension := path.Ext(file)
@@ -94,7 +99,8 @@ func readNames(t *testing.T) (known names, pages map[string]string) {
 			known.addAPI(t, text())
 		case extension == ".go":
 			known.addGo(text(), strings.HasPrefix(file, "cmd/hutong-bench/"))
-		case strings.HasPrefix(file, ".ci/") || slices.Contains(strings.Fields(".js .html .java .py .sh .yml .yaml .service"), extension):
+		case strings.HasPrefix(file, ".ci/") ||
+			slices.Contains(strings.Fields(".js .html .java .py .sh .yml .yaml .service"), extension):
 			known.addWords(string(text()))
 		}
 		return nil
@@ -159,7 +165,10 @@ func (n *names) faults(page string) (faults []string) {
 		}
 		name = m[1]
 		if !slices.Contains(headMembers, name) &&
-			dottedName.MatchString(name) && !fileName.MatchString(name) && isSetting(name[:strings.Index(name, ".")]) && !isSetting(name) {
+			dottedName.MatchString(name) &&
+			!fileName.MatchString(name) &&
+			isSetting(name[:strings.Index(name, ".")]) &&
+			!isSetting(name) {
 			faults = append(faults, "there is no setting "+name)
 		}
 	}
@@ -182,6 +191,8 @@ func servesRoute(route, method, path string) bool {
 
 func isSetting(path string) bool {
 	depth := strings.Count(path, ".")
-	err := new(config.Config).Override([]byte(strings.ReplaceAll(path, ".", ": {") + ": null" + strings.Repeat("}", depth)))
+	err := new(config.Config).Override(
+		[]byte(strings.ReplaceAll(path, ".", ": {") + ": null" + strings.Repeat("}", depth)),
+	)
 	return err == nil || !strings.Contains(err.Error(), "there is no setting")
 }

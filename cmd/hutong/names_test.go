@@ -34,7 +34,9 @@ func TestTextsNameWhatExists(t *testing.T) {
 			return nil
 		}
 		text, err := fs.ReadFile(repository, path)
-		mentions += eachWrongName(root, string(text), func(line int, fault string) { t.Errorf("%s:%d: %s", path, line, fault) })
+		mentions += eachWrongName(root, string(text), func(line int, fault string) {
+			t.Errorf("%s:%d: %s", path, line, fault)
+		})
 		return err
 	})
 	if err != nil || mentions < 300 {
@@ -59,10 +61,12 @@ func readByUsers(path string) bool {
 var (
 	mention = regexp.MustCompile(`hutong(?: +[a-z]| --[a-z])`)
 	// Before a command line, as opposed to the word in a sentence, or the name of the user or the service.
-	commandStart = regexp.MustCompile("(^\\s*|[`\"'(]|[$|&;:>] +|-- |exec |sudo |run |\\p{Han} ?|[：，；] ?|bin/|\\./|\\\\n\\s*)$")
-	commandEnd   = regexp.MustCompile("[`;&#，。；（）]|\\\\n| \\| |\", |\"\\)|\"$|\\. | -- |\\$\\(| hutong ")
-	commandWord  = regexp.MustCompile(`^[a-z][a-z0-9-]*`)
-	flagWord     = regexp.MustCompile(`^[\[(]?--([a-z][a-z0-9-]*)`)
+	commandStart = regexp.MustCompile(
+		"(^\\s*|[`\"'(]|[$|&;:>] +|-- |exec |sudo |run |\\p{Han} ?|[：，；] ?|bin/|\\./|\\\\n\\s*)$",
+	)
+	commandEnd  = regexp.MustCompile("[`;&#，。；（）]|\\\\n| \\| |\", |\"\\)|\"$|\\. | -- |\\$\\(| hutong ")
+	commandWord = regexp.MustCompile(`^[a-z][a-z0-9-]*`)
+	flagWord    = regexp.MustCompile(`^[\[(]?--([a-z][a-z0-9-]*)`)
 )
 
 // eachWrongName reports the command lines in text that name no command or flag of root, and returns the number of all.
@@ -73,7 +77,8 @@ func eachWrongName(root *cobra.Command, text string, report func(line int, fault
 			before := line[:at[0]]
 			rest := line[at[0]+len("hutong"):]
 			isLine := commandStart.MatchString(before)
-			if (!isLine && !strings.HasSuffix(before, " ")) || strings.HasSuffix(before, `[]byte("`) { // a label in a key derivation
+			// a label in a key derivation
+			if (!isLine && !strings.HasSuffix(before, " ")) || strings.HasSuffix(before, `[]byte("`) {
 				continue
 			}
 			for next := i + 1; strings.HasSuffix(rest, `\`) && next < len(lines); next++ {

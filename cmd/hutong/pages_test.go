@@ -70,7 +70,11 @@ var (
 // withSetup expands the comments by which a page gets into the situation that it describes: a file of testdata/pages/setup, or one command.
 func withSetup(page string) string {
 	page = setupNote.ReplaceAllStringFunc(page, func(note string) string {
-		return withSetup(string(trusttest.Must(os.ReadFile("testdata/pages/setup/" + setupNote.FindStringSubmatch(note)[1] + ".txt"))))
+		return withSetup(
+			string(
+				trusttest.Must(os.ReadFile("testdata/pages/setup/" + setupNote.FindStringSubmatch(note)[1] + ".txt")),
+			),
+		)
 	})
 	return hiddenLine.ReplaceAllString(page, "```sh\n$1\n```")
 }
@@ -133,7 +137,12 @@ func playPage(t *testing.T, page string, setup func(*testscript.Env) error) {
 			}
 		}
 	}
-	testscript.RunT(atOnce{t}, testscript.Params{Files: []string{file}, RequireExplicitExec: true, Cmds: commands, Setup: setup})
+	testscript.RunT(atOnce{t}, testscript.Params{
+		Files:               []string{file},
+		RequireExplicitExec: true,
+		Cmds:                commands,
+		Setup:               setup,
+	})
 }
 
 var (
@@ -141,7 +150,9 @@ var (
 	exitNote   = regexp.MustCompile(`^(.*?) +# exit code (\d)$`)
 	intoFile   = regexp.MustCompile(`^(hutong .*) > (\S+)$`)
 	background = regexp.MustCompile(`^(hutong .*) &$`)
-	readOnly   = regexp.MustCompile(`^hutong (verify|status|doctor|national (types --node|status|show)|issuer uses)( |$)`)
+	readOnly   = regexp.MustCompile(
+		`^hutong (verify|status|doctor|national (types --node|status|show)|issuer uses)( |$)`,
+	)
 	onFiles    = regexp.MustCompile(`^(cat|cd|cp|cp -r|mkdir|mv|rm)( (\.\./)*[\w.][\w./-]*)+$`)
 	assignment = regexp.MustCompile(`^export (\w+)=('[^']*'|[^$' ]\S*)$`)
 	variable   = regexp.MustCompile(`\$[A-Z_]+`)
@@ -236,7 +247,8 @@ func scriptLine(b *strings.Builder, line string, jobs *[]bool) error {
 		return nil
 	}
 	plain := variable.ReplaceAllString(line, "")
-	if !onFiles.MatchString(line) && (!strings.HasPrefix(line, "hutong ") || strings.ContainsAny(plain, "$&|;<>\"\\`")) {
+	if !onFiles.MatchString(line) &&
+		(!strings.HasPrefix(line, "hutong ") || strings.ContainsAny(plain, "$&|;<>\"\\`")) {
 		return fmt.Errorf("the page has the command %q, which this test cannot run", line)
 	}
 	if readOnly.MatchString(line) {
@@ -301,7 +313,12 @@ func TestPageIsRead(t *testing.T) {
 	if !matches(shown[0], "INVALID 无效\n  a\n  b\n  8 status\nmore\n") {
 		t.Error("matches() = false for what the page shows")
 	}
-	for _, printed := range []string{"VALID 有效\n  8 status\n", "INVALID 无效\n", "INVALID 无效\n  8 status failed\n", ""} {
+	for _, printed := range []string{
+		"VALID 有效\n  8 status\n",
+		"INVALID 无效\n",
+		"INVALID 无效\n  8 status failed\n",
+		"",
+	} {
 		if matches(shown[0], printed) {
 			t.Errorf("matches(%q, %q) = true, want false", shown[0], printed)
 		}

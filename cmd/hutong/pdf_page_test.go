@@ -80,8 +80,19 @@ func pdfSamples(t *testing.T) map[string][]byte {
 		return pdftest.Seal(t, pdfbuild.New(pdfbuild.Page{Lines: []string{line}}), s).Data
 	}
 	sealedBy := func(signer, maker ofdtest.Holder) pdftest.Signing {
-		seal := ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}, Created: from, From: from, Until: until}
-		return pdftest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t)}, Z: true, Place: pdfbuild.Signature{Annotation: true}}
+		seal := ofdtest.Seal{
+			Version: 4,
+			Maker:   maker,
+			Signers: [][]byte{signer.Certificate.Raw},
+			Created: from,
+			From:    from,
+			Until:   until,
+		}
+		return pdftest.Signing{
+			Value: ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t)},
+			Z:     true,
+			Place: pdfbuild.Signature{Annotation: true},
+		}
 	}
 	root := ofdtest.Root(t, "Test ROOTCA")
 	ownCA := ofdtest.Root(t, "The office's CA")
@@ -89,13 +100,19 @@ func pdfSamples(t *testing.T) map[string][]byte {
 	bureau := issue(ca, certs.Template{CommonName: "示例第1局", OrganizationCode: bureauCode})
 	maker := issue(ownCA, certs.Template{CommonName: "示例制章系统"})
 	office := func(code string) ofdtest.Holder {
-		return issue(ownCA, certs.Template{CommonName: "110000ZJ000001", Organization: code + "国家知识产权局", CRLs: []string{"ldap:///cn=crl1,c=cn"}})
+		return issue(ownCA, certs.Template{
+			CommonName:   "110000ZJ000001",
+			Organization: code + "国家知识产权局",
+			CRLs:         []string{"ldap:///cn=crl1,c=cn"},
+		})
 	}
 	centre := ofdtest.NewRSA(t, "中国版权保护中心", 2048, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
 	return map[string][]byte{
-		"root.pem":                pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate.Raw}),
-		"cas/ca.cer":              ca.Certificate.Raw,
-		"licences/permit.pdf":     signed("permit", sealedBy(bureau, issue(ca, certs.Template{CommonName: "示例电子印章系统"}))),
+		"root.pem":   pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate.Raw}),
+		"cas/ca.cer": ca.Certificate.Raw,
+		"licences/permit.pdf": signed("permit", sealedBy(bureau, issue(ca, certs.Template{
+			CommonName: "示例电子印章系统",
+		}))),
 		"central/patent.pdf":      signed("patent", sealedBy(office(officeCode), maker)),
 		"central/patent-2023.pdf": signed("patent of 2023", sealedBy(office(companyCode), maker)),
 		"central/copyright.pdf":   signed("copyright", pdftest.Signing{Value: ofdtest.Value{Signer: centre}}),

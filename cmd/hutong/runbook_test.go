@@ -45,7 +45,13 @@ func TestRunbookCommandsParse(t *testing.T) {
 			t.Errorf("hutong %s: %v", line, err)
 		}
 	}
-	for _, line := range []string{"cluster mend", "status --mend", "province node remove", "province key rotate", "query status"} {
+	for _, line := range []string{
+		"cluster mend",
+		"status --mend",
+		"province node remove",
+		"province key rotate",
+		"query status",
+	} {
 		if parseCommandLine(line) == nil {
 			t.Errorf("hutong %s parses, want an error", line)
 		}

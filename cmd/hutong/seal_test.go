@@ -33,7 +33,11 @@ func (f fatal) Fatal(args ...any) { f.ts.Fatalf("%v", args) }
 // Both are anchor ids and key directories. The key directory PROVINCE has their certificates.
 func sealDocument(ts *testscript.TestScript, _ bool, args []string) {
 	signing, metadata := sealingOf(ts, args, ofdbuild.Picture{})
-	ts.Check(os.WriteFile(ts.MkAbs(args[0]), ofdtest.Document(metadata...).Sign(fatal{ts}, signing).Zip(fatal{ts}), 0o600))
+	ts.Check(os.WriteFile(
+		ts.MkAbs(args[0]),
+		ofdtest.Document(metadata...).Sign(fatal{ts}, signing).Zip(fatal{ts}),
+		0o600,
+	))
 }
 
 // sealSpecimen is the script command specimen. It is seal for a licence of two real pages, and also writes altered-OUT.
@@ -49,20 +53,33 @@ func sealSpecimen(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 // sealingOf reads the arguments of seal.
-func sealingOf(ts *testscript.TestScript, args []string, picture ofdbuild.Picture) (_ ofdtest.Signing, metadata []string) {
+func sealingOf(
+	ts *testscript.TestScript,
+	args []string,
+	picture ofdbuild.Picture,
+) (_ ofdtest.Signing, metadata []string) {
 	protector := protectorOf(ts)
 	defer protector.Close()
 	signer := holderOf(ts, protector, args[1], args[2])
 	maker := holderOf(ts, protector, args[1], args[3])
 	now := trust.TimeOf(time.Now())
-	seal := ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}, Created: now, From: now, Until: now.Add(time.Hour), Picture: picture}
+	seal := ofdtest.Seal{
+		Version: 4,
+		Maker:   maker,
+		Signers: [][]byte{signer.Certificate.Raw},
+		Created: now,
+		From:    now,
+		Until:   now.Add(time.Hour),
+		Picture: picture,
+	}
 	value := ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(fatal{ts}), Time: now}
 	return ofdtest.Signing{Value: value}, append([]string{"ZZBS", args[4], "有效期截止日期", "长期"}, args[5:]...)
 }
 
 func protectorOf(ts *testscript.TestScript) keyfile.Protector {
 	protector := keyfile.Under(ts.Getenv(keyfile.PassphraseVariable))
-	protector.KeyServer = keyclient.New(keyclient.Config{Socket: ts.Getenv(keyfile.KeyServerVariable)}) // only wrapped files need it
+	// only wrapped files need it
+	protector.KeyServer = keyclient.New(keyclient.Config{Socket: ts.Getenv(keyfile.KeyServerVariable)})
 	return protector
 }
 
@@ -82,7 +99,11 @@ func bareOFD(ts *testscript.TestScript, _ bool, args []string) {
 	protector := protectorOf(ts)
 	t := fatal{ts}
 	defer protector.Close()
-	value := ofdtest.Value{Form: ofdtest.Message, Signer: holderOf(ts, protector, args[1], args[2]), Time: trust.TimeOf(time.Now())}
+	value := ofdtest.Value{
+		Form:   ofdtest.Message,
+		Signer: holderOf(ts, protector, args[1], args[2]),
+		Time:   trust.TimeOf(time.Now()),
+	}
 	document := ofdtest.Document(append([]string{"producer", args[0]}, args[3:]...)...)
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), document.Sign(t, ofdtest.Signing{Value: value}).Zip(t), 0o600))
 }
@@ -107,6 +128,8 @@ func sealedPDF(ts *testscript.TestScript, _ bool, args []string) {
 	case 4:
 		ts.Check(os.WriteFile(ts.MkAbs(args[3]), pdftest.Seal(t, f, by(args[2])).Data, 0o600))
 	case 5:
-		ts.Check(os.WriteFile(ts.MkAbs(args[4]), pdftest.Replace(f.Data, func(signed []byte) []byte { return by(args[3]).Make(t, signed) }), 0o600))
+		ts.Check(os.WriteFile(ts.MkAbs(args[4]), pdftest.Replace(f.Data, func(signed []byte) []byte {
+			return by(args[3]).Make(t, signed)
+		}), 0o600))
 	}
 }

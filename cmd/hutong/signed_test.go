@@ -20,9 +20,17 @@ func TestFilesThatChangeAfterTheFirstCheckAreRefused(t *testing.T) {
 	write := func(name, text string) error { return os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600) }
 	trusttest.Must(0, licencestore.Create(dir, nodetest.Protector))
 	files := trusttest.Must(signedfile.Describe(dir, []string{licencestore.NodeTokenFile, licencestore.AdminTokenFile}))
-	text := trusttest.Must(signedfile.Sign(nil, signedfile.Statement{Subject: "store", Serial: 1, Files: files}, trusttest.Must(sm2sig.Generate(nil))))
+	text := trusttest.Must(signedfile.Sign(
+		nil,
+		signedfile.Statement{Subject: "store", Serial: 1, Files: files},
+		trusttest.Must(sm2sig.Generate(nil)),
+	))
 	trusttest.Must(0, write("store.signed", string(text)))
-	v := trusttest.Must(signedfile.Open(signedfile.Config{Path: filepath.Join(dir, "store.signed"), Subject: "store", Text: text}))
+	v := trusttest.Must(signedfile.Open(signedfile.Config{
+		Path:    filepath.Join(dir, "store.signed"),
+		Subject: "store",
+		Text:    text,
+	}))
 	store := trusttest.Must(licencestore.Open(dir, nodetest.Protector))
 	log := slog.New(slog.DiscardHandler)
 	defer store.Close()

@@ -54,7 +54,13 @@ type person struct {
 func (p *person) isMachine() bool { return p.name == "mirror" || strings.HasPrefix(p.name, "machine") }
 
 func newStage(t *testing.T) *stage {
-	s := &stage{T: t, dir: t.TempDir(), people: map[string]*person{}, newest: map[string]string{}, steps: map[string]func(string){}}
+	s := &stage{
+		T:      t,
+		dir:    t.TempDir(),
+		people: map[string]*person{},
+		newest: map[string]string{},
+		steps:  map[string]func(string){},
+	}
 	// Only a loaded machine needs longer than the default.
 	s.flags = map[string]string{"hutong province publish": "--wait 3m", "hutong province access remove": "--wait 3m"}
 	for s.addresses == nil {
@@ -88,7 +94,10 @@ func (s *stage) person(name string) *person {
 			passphrase: "the passphrase of " + name,
 			files:      map[string]string{},
 			env: []string{
-				"PATH=" + os.Getenv("PATH"), "HUTONG_LANG=en", "XDG_CONFIG_HOME=" + dir + "-config", "GOCOVERDIR=" + os.Getenv("GOCOVERDIR"),
+				"PATH=" + os.Getenv("PATH"),
+				"HUTONG_LANG=en",
+				"XDG_CONFIG_HOME=" + dir + "-config",
+				"GOCOVERDIR=" + os.Getenv("GOCOVERDIR"),
 			},
 		}
 		if s.arrive != nil {
@@ -110,7 +119,10 @@ func (s *stage) put(who, name string, content []byte) {
 
 // offer notes the files that p's last command has written. A request and a signer's key travel under their owner's name.
 func (s *stage) offer(p *person) {
-	for _, path := range slices.Concat(trusttest.Must(filepath.Glob(p.dir+"/*.*")), trusttest.Must(filepath.Glob(p.dir+"/profiles/*"))) {
+	for _, path := range slices.Concat(
+		trusttest.Must(filepath.Glob(p.dir+"/*.*")),
+		trusttest.Must(filepath.Glob(p.dir+"/profiles/*")),
+	) {
 		name := filepath.Base(path)
 		if content, err := os.ReadFile(path); err == nil && string(content) != p.files[name] {
 			p.files[name] = string(content)
@@ -183,7 +195,8 @@ func (s *stage) line(who, line, shown string) {
 			s.stop(p)
 		case command == "systemctl start hutong":
 			s.startService(p)
-		case !strings.HasPrefix(command, "hutong ") || strings.ContainsAny(strings.TrimSuffix(command, " &"), "$&|;<>'\"\\`"):
+		case !strings.HasPrefix(command, "hutong ") ||
+			strings.ContainsAny(strings.TrimSuffix(command, " &"), "$&|;<>'\"\\`"):
 			s.Fatalf("the page has the command %q, which this test cannot run", command)
 		case strings.HasSuffix(command, " &"):
 			s.start(p, strings.TrimSuffix(command, " &"))

@@ -39,12 +39,18 @@ func stops(ts *testscript.TestScript, _ bool, args []string) {
 		case !status.Signaled() || status.Signal() != syscall.SIGTERM:
 			ts.Fatalf("SIGTERM %s after the start: %s, want exit code 0\n%s", after, exit, said)
 		case len(said) > 0 || untouched == nil:
-			ts.Fatalf("SIGTERM %s after the start: %s although the node had begun, want exit code 0\n%s", after, exit, said)
+			ts.Fatalf("SIGTERM %s after the start: %s although the node had begun, want exit code 0\n%s",
+				after, exit, said)
 		}
 	}
 }
 
-func stopAfter(ts *testscript.TestScript, config string, after time.Duration, often bool) (said []byte, exit *os.ProcessState) {
+func stopAfter(
+	ts *testscript.TestScript,
+	config string,
+	after time.Duration,
+	often bool,
+) (said []byte, exit *os.ProcessState) {
 	var log bytes.Buffer
 	path, err := exec.LookPath("hutong")
 	ts.Check(err)

@@ -29,8 +29,16 @@ const (
 
 // laterEdits turn this source into a later release. Each inserts its text after a string that must occur exactly once in the file.
 var laterEdits = []struct{ file, after, insert string }{
-	{"node/server/httpapi/server.go", "ServeHTTP(w http.ResponseWriter, r *http.Request) {", "w = &laterWriter{ResponseWriter: w}"},
-	{"cmd/internal/admin/coordinator/sign.go", "last *national.Document, now trust.Time, days int) (*national.Document, error) {", "d.Extensions = " + extensions},
+	{
+		"node/server/httpapi/server.go",
+		"ServeHTTP(w http.ResponseWriter, r *http.Request) {",
+		"w = &laterWriter{ResponseWriter: w}",
+	},
+	{
+		"cmd/internal/admin/coordinator/sign.go",
+		"last *national.Document, now trust.Time, days int) (*national.Document, error) {",
+		"d.Extensions = " + extensions,
+	},
 	{"cmd/internal/admin/province/list.go", "content(d Draft) *list.List {", "d.Extensions = " + extensions},
 	{"cmd/internal/admin/authority/push.go", "batch := statuslog.Batch{", "Extensions: " + extensions + ","},
 	{"consensus/internal/leader/operator.go", "batch := statuslog.Batch{", "Extensions: " + extensions + ","},
@@ -38,10 +46,17 @@ var laterEdits = []struct{ file, after, insert string }{
 	{"trust/verdict/receipt/receipt.go", "r := Receipt{", "Extensions: " + extensions + ","},
 	{"consensus/state/version.go", "const NewestClusterVersion = ", "1 + "},
 	// Every node computes the payload of a head, so that may change only with the cluster version.
-	{"consensus/state/head.go", "p.encodeHeartbeats(h.Issued)", "; if m.version == NewestClusterVersion { h.Extensions = " + extensions + " }"},
+	{
+		"consensus/state/head.go",
+		"p.encodeHeartbeats(h.Issued)",
+		"; if m.version == NewestClusterVersion { h.Extensions = " + extensions + " }",
+	},
 }
 
-var laterFiles = map[string]string{"consensus/state/zz_later.go": laterRule, "node/server/httpapi/zz_later.go": laterWriter}
+var laterFiles = map[string]string{
+	"consensus/state/zz_later.go":     laterRule,
+	"node/server/httpapi/zz_later.go": laterWriter,
+}
 
 // laterRule is added to package state. Under the newest cluster version, apply rejects join tokens that last longer than an hour.
 const laterRule = `package state
@@ -113,7 +128,8 @@ func buildLater(t *testing.T) (program string) {
 	for _, e := range laterEdits {
 		source := string(trusttest.Must(os.ReadFile(filepath.Join(sourceRoot, e.file))))
 		if n := strings.Count(source, e.after); n != 1 || replace[e.file] != "" {
-			t.Fatalf("%s has %q %d times, want it once and no other edit of the file; update laterEdits", e.file, e.after, n)
+			t.Fatalf("%s has %q %d times, want it once and no other edit of the file; update laterEdits",
+				e.file, e.after, n)
 		}
 		replace[e.file] = write(e.file, []byte(strings.Replace(source, e.after, e.after+e.insert, 1)))
 	}
@@ -127,7 +143,10 @@ func buildLater(t *testing.T) (program string) {
 	version := fmt.Sprintf("%d.%d.0", major, minor+1)
 	program = filepath.Join(dir, "hutong-later")
 	setVersion := "-X github.com/hutong-project/hutong/node/base/release.Version=" + version
-	runIn(t, sourceRoot, "go", "build", "-overlay="+overlay, "-ldflags=-s -w "+setVersion, "-o", program, "./cmd/hutong")
+	runIn(
+		t, sourceRoot, "go", "build", "-overlay="+overlay, "-ldflags=-s -w "+setVersion, "-o", program,
+		"./cmd/hutong",
+	)
 	checkVersion(t, program, version)
 	return program
 }
@@ -146,7 +165,11 @@ func buildOld(t *testing.T) (program, verifier string) {
 		commit = line[2]
 	}
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		t.Fatalf("this clone lacks commit %s of the last release (%v); fetch the whole history, for example with `git fetch --unshallow`", commit, err)
+		t.Fatalf(
+			"this clone lacks commit %s of the last release (%v); fetch the whole history, for example with `git fetch --unshallow`",
+			commit,
+			err,
+		)
 	}
 	dir := t.TempDir()
 	program = filepath.Join(dir, "hutong-old")

@@ -72,9 +72,14 @@ func foundUpgrade(t *testing.T) *upgrade {
 		{"welfare", "11310000002420164J", "310000", "shanghai", "operator"},
 		{"traffic", trusttest.AuthorityCode("330000", 1), "330000", "zhejiang", "self"},
 	} {
-		old(fmt.Sprintf("issuer init --dir %s --id %[1]s --name %[1]s --authority %s --province %s", a.id, a.code, a.province))
-		old(fmt.Sprintf("province anchor import %s/issuer.json --dir %s --signer %s --type %s --interval 0", a.id, a.dir, a.signer, upgradeLicence))
-		u.write(a.id+".token", old(fmt.Sprintf("province access add %s --dir %s --authority %s --out -", a.id, a.dir, a.code)))
+		old(fmt.Sprintf("issuer init --dir %s --id %[1]s --name %[1]s --authority %s --province %s",
+			a.id, a.code, a.province))
+		old(fmt.Sprintf("province anchor import %s/issuer.json --dir %s --signer %s --type %s --interval 0",
+			a.id, a.dir, a.signer, upgradeLicence))
+		u.write(
+			a.id+".token",
+			old(fmt.Sprintf("province access add %s --dir %s --authority %s --out -", a.id, a.dir, a.code)),
+		)
 	}
 	u.write("operator.token", old("province access add li --dir shanghai --operator --out -"))
 
@@ -118,7 +123,10 @@ func (u *upgrade) lead(n *localnet.Node) {
 		if leader, err := u.shanghai.Leader(ctx); err != nil || leader == n {
 			return err
 		}
-		_, err := u.try(ctx, u.old, "cluster", "transfer-leader", n.Name, "--node", n.URL(), "--token-file", "operator.token")
+		_, err := u.try(
+			ctx, u.old, "cluster", "transfer-leader", n.Name, "--node", n.URL(),
+			"--token-file", "operator.token",
+		)
 		return err
 	})
 }
@@ -126,7 +134,12 @@ func (u *upgrade) lead(n *localnet.Node) {
 func (u *upgrade) command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = u.dir
-	cmd.Env = append(os.Environ(), "HUTONG_LANG=en", "XDG_CONFIG_HOME="+noProfile, keyfile.PassphraseVariable+"="+upgradePassphrase)
+	cmd.Env = append(
+		os.Environ(),
+		"HUTONG_LANG=en",
+		"XDG_CONFIG_HOME="+noProfile,
+		keyfile.PassphraseVariable+"="+upgradePassphrase,
+	)
 	return cmd
 }
 

@@ -29,7 +29,8 @@ import (
 const (
 	probeEvery    = 250 * time.Millisecond
 	probeFailures = 3
-	drain         = 4 * probeEvery * probeFailures // the manual's factor of 2, doubled because the probes share the cores with the load
+	// the manual's factor of 2, doubled because the probes share the cores with the load
+	drain = 4 * probeEvery * probeFailures
 )
 
 type backend struct {
@@ -170,8 +171,16 @@ func (l *upgradeLoad) ask(ctx context.Context) {
 // report must follow stop.
 func (l *upgradeLoad) report() {
 	seconds := time.Since(l.began).Seconds()
-	l.t.Logf("%d queries in %.1f s (%.0f a second), %d revocations: %d wrong, %d refused %q",
-		l.asked, seconds, float64(l.asked)/seconds, len(l.revoked), l.wrong, len(l.refused), l.refused[:min(3, len(l.refused))])
+	l.t.Logf(
+		"%d queries in %.1f s (%.0f a second), %d revocations: %d wrong, %d refused %q",
+		l.asked,
+		seconds,
+		float64(l.asked)/seconds,
+		len(l.revoked),
+		l.wrong,
+		len(l.refused),
+		l.refused[:min(3, len(l.refused))],
+	)
 	if l.wrong > 0 || len(l.refused) > 0 || l.asked == 0 {
 		l.t.Error("want verdicts, and none that is wrong or refused")
 	}
@@ -183,6 +192,7 @@ func (l *upgradeLoad) report() {
 		}
 	}
 	if signed[false] == 0 || signed[true] == 0 {
-		l.t.Errorf("the leaders signed %d batches with the addition and %d without, want some of each", signed[true], signed[false])
+		l.t.Errorf("the leaders signed %d batches with the addition and %d without, want some of each",
+			signed[true], signed[false])
 	}
 }

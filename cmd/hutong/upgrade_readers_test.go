@@ -42,7 +42,12 @@ func (u *upgrade) compareReaders(when, writer string) {
 	var revoked []verdict.Request
 	for _, program := range []string{u.old, u.later} {
 		u.issue(program, "police")
-		revoked = append(revoked, u.revoke(program, "traffic", u.zhejiang), u.revoke(program, "police", nodes[0]), u.revoke(program, "police", nodes[2]))
+		revoked = append(
+			revoked,
+			u.revoke(program, "traffic", u.zhejiang),
+			u.revoke(program, "police", nodes[0]),
+			u.revoke(program, "police", nodes[2]),
+		)
 	}
 	nationalList, trustList := u.awaitLists()
 	if writer == u.later { // the old commands may keep the extensions of the list before
@@ -71,7 +76,11 @@ func (u *upgrade) compareReaders(when, writer string) {
 	for _, n := range u.servers {
 		u.checkResponses(n)
 		for _, program := range []string{u.old, u.later} {
-			out, err := u.try(u.t.Context(), program, slices.Concat([]string{"verify", "-o", "json", "--node", n.URL()}, files)...)
+			out, err := u.try(
+				u.t.Context(),
+				program,
+				slices.Concat([]string{"verify", "-o", "json", "--node", n.URL()}, files)...,
+			)
 			if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != cli.ExitRefused {
 				u.t.Fatalf("verifying at %s: %v, want the exit code of an invalid credential", n.Name, err)
 			}
@@ -89,8 +98,11 @@ func (u *upgrade) compareReaders(when, writer string) {
 		u.checkReceipt(n, []byte(signed.Envelope))
 		for _, program := range []string{u.old, u.later} {
 			for _, line := range []string{
-				"status members --token-file operator.token", "status federation --token-file operator.token", "status evidence --out evidence.json",
-				"issuer show --dir police --token-file police.token", "verify --batch " + files[0],
+				"status members --token-file operator.token",
+				"status federation --token-file operator.token",
+				"status evidence --out evidence.json",
+				"issuer show --dir police --token-file police.token",
+				"verify --batch " + files[0],
 			} {
 				_, err := u.try(u.t.Context(), program, append(strings.Fields(line), "--node", n.URL())...)
 				if err != nil {
@@ -112,7 +124,10 @@ func (u *upgrade) issue(program, authority string) *issued {
 // revoke issues a credential and revokes it at n.
 func (u *upgrade) revoke(program, authority string, n *localnet.Node) verdict.Request {
 	c := u.issue(program, authority)
-	u.run(program, "issuer", "revoke", c.file, "--dir", authority, "--node", n.URL(), "--token-file", authority+".token")
+	u.run(
+		program, "issuer", "revoke", c.file, "--dir", authority, "--node", n.URL(),
+		"--token-file", authority+".token",
+	)
 	c.revoked = true
 	u.checkAddition("the batch of "+c.file, u.read(authority+"/batches/*"), program == u.later)
 	u.checkReceipt(n, u.read(authority+"/receipts/*"))
@@ -143,7 +158,8 @@ func (u *upgrade) awaitLists() (nationalList, trustList []byte) {
 		return want
 	}
 	await("/v1/trust-lists/330000", "zhejiang/published/*.json")
-	return await("/v1/national-list", "national/national.json"), await("/v1/trust-lists/310000", "shanghai/published/*.json")
+	return await("/v1/national-list", "national/national.json"),
+		await("/v1/trust-lists/310000", "shanghai/published/*.json")
 }
 
 // headAt returns the head of Shanghai that n has.
@@ -185,7 +201,9 @@ func (u *upgrade) compareVerdicts(reader, output string, since *head.Document, o
 		if v.Result != want || !same {
 			u.t.Errorf("%s on %s: %s, want %s; the first verdict was %s", reader, c.file, findings, want, c.first)
 		} else if e := v.Evidence; v.Issuer.Province == since.Province &&
-			(e.Head.Sequence < since.Sequence || e.TrustList.Version != since.TrustList.Number || e.NationalList != since.NationalList.Sequence) {
+			(e.Head.Sequence < since.Sequence ||
+				e.TrustList.Version != since.TrustList.Number ||
+				e.NationalList != since.NationalList.Sequence) {
 			u.t.Errorf("%s on %s used head %d, trust list %d and national list %d, want those of %+v", reader, c.file,
 				e.Head.Sequence, e.TrustList.Version, e.NationalList, since.Head)
 		}

@@ -28,7 +28,10 @@ func TestRollingUpgrade(t *testing.T) {
 	nodes := u.shanghai.Nodes
 	first := nodes[0]
 	finalize := func(ctx context.Context) error {
-		_, err := u.try(ctx, u.later, "cluster", "upgrade", "--finalize", "--node", first.URL(), "--token-file", "operator.token")
+		_, err := u.try(
+			ctx, u.later, "cluster", "upgrade", "--finalize", "--node", first.URL(),
+			"--token-file", "operator.token",
+		)
 		return err
 	}
 	longToken := func(ctx context.Context) error {

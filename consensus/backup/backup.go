@@ -148,7 +148,8 @@ func Open(r io.Reader, keys *atrest.Keys, fromPlain bool) (Label, io.Reader, err
 			err = fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
 	case keys != nil && !fromPlain:
-		err = fmt.Errorf("%w: %w; if it predates the key and you trust its origin, restore it with --from-plain", ErrInvalid, atrest.ErrPlain)
+		err = fmt.Errorf("%w: %w; if it predates the key and you trust its origin, restore it with --from-plain",
+			ErrInvalid, atrest.ErrPlain)
 	}
 	return label, r, err
 }
@@ -240,7 +241,13 @@ func Inspect(r io.Reader, disk vfs.FS, dir string, keys *atrest.Keys) (Label, *r
 
 // Unpack opens a store with the FS, Dir and Keys of at, and restores the archive that Open returned.
 func Unpack(r io.Reader, label Label, at store.Config) (*store.Store, error) {
-	s, err := store.Open(store.Config{FS: at.FS, Dir: at.Dir, Keys: at.Keys, Cluster: label.Cluster, Logger: slog.New(slog.DiscardHandler)})
+	s, err := store.Open(store.Config{
+		FS:      at.FS,
+		Dir:     at.Dir,
+		Keys:    at.Keys,
+		Cluster: label.Cluster,
+		Logger:  slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -249,7 +256,8 @@ func Unpack(r io.Reader, label Label, at store.Config) (*store.Store, error) {
 	} else if index, term, e := s.Applied(); e != nil {
 		err = e
 	} else if index != label.Index || term != label.Term {
-		err = fmt.Errorf("%w: its label says entry %d of term %d, its archive %d of %d", ErrInvalid, label.Index, label.Term, index, term)
+		err = fmt.Errorf("%w: its label says entry %d of term %d, its archive %d of %d",
+			ErrInvalid, label.Index, label.Term, index, term)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())

@@ -51,8 +51,11 @@ func TestEncryptedBackup(t *testing.T) {
 	}{
 		"last byte": {changed, atrest.ErrAltered},
 		"no mark":   {file[:len(file)-22], atrest.ErrAltered},
-		"new label": {slices.Concat(trusttest.Must(redated.bytes()), file[len(trusttest.Must(label.bytes())):]), atrest.ErrAltered},
-		"plain":     {slices.Concat(trusttest.Must(plain.bytes()), archive), atrest.ErrPlain},
+		"new label": {
+			slices.Concat(trusttest.Must(redated.bytes()), file[len(trusttest.Must(label.bytes())):]),
+			atrest.ErrAltered,
+		},
+		"plain": {slices.Concat(trusttest.Must(plain.bytes()), archive), atrest.ErrPlain},
 	} {
 		if err := restore(test.file); !errors.Is(err, test.want) {
 			t.Errorf("restore(%s) = %v, want %v", what, err, test.want)

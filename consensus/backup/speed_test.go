@@ -103,7 +103,12 @@ func snapshotSteps(t testing.TB, cipher string, mib uint32) (steps []step, size 
 		}
 		return to.Restore(archive)
 	})
-	return []step{{"send", nil, send}, {"receive", send, receive}, {"save", nil, save}, {"restore", save, restore}}, float64(c.Header().Size)
+	return []step{
+		{"send", nil, send},
+		{"receive", send, receive},
+		{"save", nil, save},
+		{"restore", save, restore},
+	}, float64(c.Header().Size)
 }
 
 // fillRandom creates a plain state, because Fill does not encrypt.

@@ -52,10 +52,19 @@ func New() *World {
 		p.Entry.Since = Start - 100*day
 		p.Entry.Types = []string{"11*"}
 		p.ListLifetime = 30 * day
-		for i, g := range []trusttest.Grant{{ID: "police", Code: Police, Types: types}, {ID: "labour", Code: Labour, Types: types, Operated: true}} {
+		for i, g := range []trusttest.Grant{
+			{ID: "police", Code: Police, Types: types},
+			{ID: "labour", Code: Labour, Types: types, Operated: true},
+		} {
 			authority := p.AddAuthority(g)
 			// Tests rely on these dates and serial numbers.
-			t := certs.Template{CommonName: g.ID, OrganizationCode: g.Code, NotBefore: Start - 50*day, NotAfter: Start + 1000*day, Serial: []byte(g.ID)}
+			t := certs.Template{
+				CommonName:       g.ID,
+				OrganizationCode: g.Code,
+				NotBefore:        Start - 50*day,
+				NotAfter:         Start + 1000*day,
+				Serial:           []byte(g.ID),
+			}
 			authority.Certificate = p.CA.Certify(t, authority.Key.Public())
 			a := &p.NewAnchors[i]
 			a.Name = g.ID

@@ -157,8 +157,10 @@ func readIdentity(disk vfs.FS, path string, newest uint64) (have Identity, _ err
 		}
 	}
 	if err := strictjson.Unmarshal(raw, &have); err != nil {
-		return have, fmt.Errorf("%w: %s in %s: %v; restore the file, or start this node with an empty directory under a new id",
-			ErrWrong, identityFile, path, err)
+		return have, fmt.Errorf(
+			"%w: %s in %s: %v; restore the file, or start this node with an empty directory under a new id",
+			ErrWrong, identityFile, path, err,
+		)
 	}
 	return have, nil
 }
@@ -197,13 +199,22 @@ func (have Identity) check(want Identity, dir string) error {
 	const remedy = "correct the configuration, or name another directory"
 	switch {
 	case have.Province != want.Province:
-		return fmt.Errorf("%w: %s belongs to province %s, want %s; %s", ErrWrong, dir, have.Province, want.Province, remedy)
+		return fmt.Errorf("%w: %s belongs to province %s, want %s; %s",
+			ErrWrong, dir, have.Province, want.Province, remedy)
 	case have.Pin != want.Pin:
-		return fmt.Errorf("%w: %s started from national list %s, the configuration pins %s; %s", ErrWrong, dir, have.Pin.Short(), want.Pin.Short(), remedy)
+		return fmt.Errorf("%w: %s started from national list %s, the configuration pins %s; %s",
+			ErrWrong, dir, have.Pin.Short(), want.Pin.Short(), remedy)
 	case have.Node != want.Node:
 		return fmt.Errorf("%w: %s belongs to node %q, want %q; %s", ErrWrong, dir, have.Node, want.Node, remedy)
 	case have.Cluster != want.Cluster:
-		return fmt.Errorf("%w: %s belongs to cluster %s, the configuration to cluster %s (cluster.id or, without one, the ids of its members); %s", ErrWrong, dir, have.Cluster.Short(), want.Cluster.Short(), remedy)
+		return fmt.Errorf(
+			"%w: %s belongs to cluster %s, the configuration to cluster %s (cluster.id or, without one, the ids of its members); %s",
+			ErrWrong,
+			dir,
+			have.Cluster.Short(),
+			want.Cluster.Short(),
+			remedy,
+		)
 	}
 	return nil
 }

@@ -25,15 +25,21 @@ func CheckPlace(path string) error {
 		if isMountPoint(target) {
 			return CheckPlace(target)
 		}
-		return fmt.Errorf("%w: %s is a link, which a restore would replace; set `dataDir: %s`, and move all files whose names start with %s beside that",
-			ErrWrong, path, target, path)
+		return fmt.Errorf(
+			"%w: %s is a link, which a restore would replace; set `dataDir: %s`, and move all files whose names start with %s beside that",
+			ErrWrong,
+			path,
+			target,
+			path,
+		)
 	case !info.IsDir():
 		return fmt.Errorf("%w: %s is a file; set dataDir to a directory", ErrWrong, path)
 	case isMountPoint(path):
 		return fmt.Errorf("%w: %s is a mount point, which a restore cannot rename; %s", ErrWrong, path, moveInto(path))
 	}
 	parent := filepath.Dir(path)
-	for _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) && parent != filepath.Dir(parent); _, err = os.Stat(parent) {
+	for _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) &&
+		parent != filepath.Dir(parent); _, err = os.Stat(parent) {
 		parent = filepath.Dir(parent)
 	}
 	if isWritable(parent) {
@@ -43,13 +49,19 @@ func CheckPlace(path string) error {
 	if home == parent { // such as /srv, which must keep its owner
 		home = path
 	}
-	return fmt.Errorf("%w: the audit log and a restore need room beside %s, but %s is not writable; %s", ErrWrong, path, parent, moveInto(home))
+	return fmt.Errorf("%w: the audit log and a restore need room beside %s, but %s is not writable; %s",
+		ErrWrong, path, parent, moveInto(home))
 }
 
 // moveInto says how to keep the data directory and its siblings in home.
 func moveInto(home string) string {
-	return fmt.Sprintf("run `install -d -m 0700 -o %s %s` as root, set `dataDir: %s` or install the bundle with `--data-dir %s`, and move any data there",
-		userName(), home, filepath.Join(home, "data"), home)
+	return fmt.Sprintf(
+		"run `install -d -m 0700 -o %s %s` as root, set `dataDir: %s` or install the bundle with `--data-dir %s`, and move any data there",
+		userName(),
+		home,
+		filepath.Join(home, "data"),
+		home,
+	)
 }
 
 // Check returns the error that Claim would return for the directory at path on the machine's disk, and writes nothing.

@@ -95,7 +95,11 @@ func (f *Inspection) read(logs raft.LogStore, at *raft.SnapshotMeta) (servers []
 	}
 	slices.SortFunc(servers, func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
 	for _, s := range servers {
-		f.Members = append(f.Members, Inspected{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter})
+		f.Members = append(f.Members, Inspected{
+			ID:      string(s.ID),
+			Address: string(s.Address),
+			Voter:   s.Suffrage == raft.Voter,
+		})
 	}
 	return servers, nil
 }

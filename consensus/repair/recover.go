@@ -98,13 +98,18 @@ func (how RecoverOptions) check(self string, ids []string) error {
 	unnamed := replica.Without(others, how.Lost...)
 	switch {
 	case !slices.Contains(ids, self):
-		return fmt.Errorf("%w: %s is not in the latest configuration of its own log; it was removed or never admitted", ErrRecover, self)
+		return fmt.Errorf("%w: %s is not in the latest configuration of its own log; it was removed or never admitted",
+			ErrRecover, self)
 	case slices.Contains(how.Lost, self):
 		return fmt.Errorf("%w: %s cannot be declared lost, it is the surviving node", ErrRecover, self)
 	case len(unknown) > 0:
-		return fmt.Errorf("%w: the cluster has no node %.100q; the others are %s", ErrRecover, unknown[0], strings.Join(others, ","))
+		return fmt.Errorf("%w: the cluster has no node %.100q; the others are %s",
+			ErrRecover, unknown[0], strings.Join(others, ","))
 	case len(unnamed) > 0:
-		return fmt.Errorf("%w: %s is not declared lost; only this node survives, the others (%s) join again under new ids", ErrRecover, unnamed[0], strings.Join(others, ","))
+		return fmt.Errorf(
+			"%w: %s is not declared lost; only this node survives, the others (%s) join again under new ids",
+			ErrRecover, unnamed[0], strings.Join(others, ","),
+		)
 	}
 	return nil
 }
@@ -123,7 +128,12 @@ func checkSilent(ctx context.Context, self string, servers []raft.Server, refusa
 			}
 			if conn, err := new(net.Dialer).DialContext(ctx, "tcp", string(s.Address)); err == nil {
 				_ = conn.Close()
-				running[i] = fmt.Errorf("%w: something still listens at %s, the address of %s; stop that node first, or use it if its cluster works", refusal, s.Address, s.ID)
+				running[i] = fmt.Errorf(
+					"%w: something still listens at %s, the address of %s; stop that node first, or use it if its cluster works",
+					refusal,
+					s.Address,
+					s.ID,
+				)
 			}
 		})
 	}
@@ -148,12 +158,23 @@ func recoverCopy(ctx context.Context, from string, cfg replica.Config, how Recov
 			return err
 		}
 		fsm := recoveryFSM{core.FSM(), func() error { return how.mark(cfg, core, alone) }}
-		err := cmp.Or(raft.RecoverCluster(cfg.Raft(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone), core.Supervisor().Failure())
+		err := cmp.Or(
+			raft.RecoverCluster(cfg.Raft(), fsm, core.Log(), core.Log(), core.Snapshots(), offline, alone),
+			core.Supervisor().Failure(),
+		)
 		if err != nil {
 			return err
 		}
 		const unlimited = 1 << 30
-		auditor := audit.New(audit.Config{View: core.Store().View, Pin: cfg.Pin, FS: cfg.Disk(), Dir: cfg.Dir, Rate: unlimited, Every: time.Hour, Logger: cfg.Logger})
+		auditor := audit.New(audit.Config{
+			View:   core.Store().View,
+			Pin:    cfg.Pin,
+			FS:     cfg.Disk(),
+			Dir:    cfg.Dir,
+			Rate:   unlimited,
+			Every:  time.Hour,
+			Logger: cfg.Logger,
+		})
 		if err := auditor.Check(ctx); err != nil {
 			return fmt.Errorf("the state does not verify: %w", err)
 		}
@@ -173,7 +194,8 @@ func (how RecoverOptions) mark(cfg replica.Config, core *replica.Replica, alone 
 		b.Drop()
 		return err
 	}
-	why := fmt.Sprintf("its cluster permanently lost %s and was recovered from this node alone", strings.Join(how.Lost, ", "))
+	why := fmt.Sprintf("its cluster permanently lost %s and was recovered from this node alone",
+		strings.Join(how.Lost, ", "))
 	if err := state.MarkRecovering(b, core.Source().View(), cfg.Now(), why, how.NoOtherProvince); err != nil {
 		b.Drop()
 		return err

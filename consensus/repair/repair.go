@@ -37,7 +37,10 @@ var (
 
 // inUse reports whether err means that a running node has locked the state or the log.
 func inUse(err error) bool {
-	return err != nil && (errors.Is(err, syscall.EAGAIN) || errors.Is(err, raftlog.ErrInUse) || strings.Contains(err.Error(), "lock held"))
+	return err != nil &&
+		(errors.Is(err, syscall.EAGAIN) ||
+			errors.Is(err, raftlog.ErrInUse) ||
+			strings.Contains(err.Error(), "lock held"))
 }
 
 // loadDir opens an existing data directory.
@@ -55,7 +58,8 @@ func withReplica(cfg replica.Config, f func(*replica.Replica, *datadir.Dir) erro
 	if err != nil {
 		return err
 	}
-	cfg.Exit = func(code int) { panic(fmt.Sprintf("the disk failed, exit code %d", code)) } // the node's previous state is intact
+	// the node's previous state is intact
+	cfg.Exit = func(code int) { panic(fmt.Sprintf("the disk failed, exit code %d", code)) }
 	core := replica.New(cfg)
 	if err = core.Open(dir); err == nil {
 		err = f(core, dir)

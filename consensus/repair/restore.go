@@ -25,9 +25,12 @@ import (
 
 // RestoreOptions are the operator's statements for Restore.
 type RestoreOptions struct {
-	Force           bool // accept a backup of another cluster of the province, one that is older than the existing state, or a minority of its voters
-	NoOtherProvince bool // no other province has data of this one
-	FromPlain       bool // accept a plain backup, which nothing authenticates, although the node has storage keys
+	// accept a backup of another cluster of the province, one that is older than the existing state, or a minority of its voters
+	Force bool
+	// no other province has data of this one
+	NoOtherProvince bool
+	// accept a plain backup, which nothing authenticates, although the node has storage keys
+	FromPlain bool
 
 	// Members are the nodes of the restored cluster and must be the same on each of them. An empty address or an empty list defaults to
 	// the backup. The configuration is not used for this, because it may be older than the backup.
@@ -105,10 +108,15 @@ func (how RestoreOptions) checkLabel(cfg replica.Config, l backup.Label) error {
 	case l.Province != cfg.Own:
 		return fmt.Errorf("%w: it belongs to province %s, the configuration to %s", ErrRestore, l.Province, cfg.Own)
 	case l.Pin != cfg.Pin:
-		return fmt.Errorf("%w: its cluster started from national list %s, the configuration pins %s", ErrRestore, l.Pin.Short(), cfg.Pin.Short())
+		return fmt.Errorf("%w: its cluster started from national list %s, the configuration pins %s",
+			ErrRestore, l.Pin.Short(), cfg.Pin.Short())
 	case l.Cluster != cfg.ClusterID() && !how.Force:
-		return fmt.Errorf("%w: it belongs to cluster %s, the configured members form cluster %s; use --force if the members are new on purpose",
-			ErrRestore, l.Cluster.Short(), cfg.ClusterID().Short())
+		return fmt.Errorf(
+			"%w: it belongs to cluster %s, the configured members form cluster %s; use --force if the members are new on purpose",
+			ErrRestore,
+			l.Cluster.Short(),
+			cfg.ClusterID().Short(),
+		)
 	}
 	return nil
 }
@@ -158,7 +166,9 @@ func (how RestoreOptions) origin(s *store.Store, label backup.Label) (trust.Dige
 	if err != nil {
 		return trust.Digest{}, err
 	}
-	servers := slices.SortedFunc(slices.Values(at.Configuration.Servers), func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
+	servers := slices.SortedFunc(slices.Values(at.Configuration.Servers), func(a, b raft.Server) int {
+		return cmp.Compare(a.ID, b.ID)
+	})
 	return sm3.Sum(fmt.Appendln(nil, label.Term, label.Index, label.Made, servers, how.NoOtherProvince)), nil
 }
 
@@ -187,9 +197,20 @@ func (how RestoreOptions) mark(cfg replica.Config, s *store.Store, label backup.
 	}
 	b := s.NewBatch()
 	replica.SetMembers(b, label.Index, raft.EncodeConfiguration(next))
-	err = state.MarkRecovering(b, view, label.Made, fmt.Sprintf("its state was restored from a backup of %s", label.Made), how.NoOtherProvince)
+	err = state.MarkRecovering(
+		b,
+		view,
+		label.Made,
+		fmt.Sprintf("its state was restored from a backup of %s", label.Made),
+		how.NoOtherProvince,
+	)
 	err = cmp.Or(err, state.MarkSettingsRestored(b, label.Made))
-	err = cmp.Or(err, state.ForgetIncarnations(b), checkNotRemoved(b, replica.IDs(next.Servers)), state.MarkGone(b, gone))
+	err = cmp.Or(
+		err,
+		state.ForgetIncarnations(b),
+		checkNotRemoved(b, replica.IDs(next.Servers)),
+		state.MarkGone(b, gone),
+	)
 	if err != nil {
 		b.Drop()
 		return err
@@ -207,13 +228,21 @@ func (how RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) e
 	want := cfg.Address(cfg.NodeID)
 	switch {
 	case err != nil:
-		return fmt.Errorf("%w: its cluster has the nodes %s, and %s is not among them; %s", ErrRestore, strings.Join(replica.IDs(servers), ", "), cfg.NodeID, remedy)
+		return fmt.Errorf("%w: its cluster has the nodes %s, and %s is not among them; %s",
+			ErrRestore, strings.Join(replica.IDs(servers), ", "), cfg.NodeID, remedy)
 	case string(self.Address) == want:
 		return nil
 	case len(how.Members) > 0:
-		return fmt.Errorf("%w: --members has %s at %s, its configuration at %s; both must match (`hutong province node move` changes configurations)", ErrRestore, self.ID, self.Address, want)
+		return fmt.Errorf(
+			"%w: --members has %s at %s, its configuration at %s; both must match (`hutong province node move` changes configurations)",
+			ErrRestore,
+			self.ID,
+			self.Address,
+			want,
+		)
 	}
-	return fmt.Errorf("%w: it has %s at %s, the configuration at %s; if nodes have moved, %s", ErrRestore, self.ID, self.Address, want, remedy)
+	return fmt.Errorf("%w: it has %s at %s, the configuration at %s; if nodes have moved, %s",
+		ErrRestore, self.ID, self.Address, want, remedy)
 }
 
 // checkOmitted keeps two operators from making two clusters of one, which would both sign heads. Two majorities of the old voters share a
@@ -221,8 +250,11 @@ func (how RestoreOptions) checkSelf(cfg replica.Config, servers []raft.Server) e
 func (how RestoreOptions) checkOmitted(self string, old, next []raft.Server) error {
 	voters := replica.Voters(old)
 	if omitted := replica.Without(voters, replica.IDs(next)...); 2*len(omitted) >= len(voters) && !how.Force {
-		return fmt.Errorf("%w: --members omits %s, which could form a second cluster; make sure that nobody restores or starts them, and use --force",
-			ErrRestore, strings.Join(omitted, ", "))
+		return fmt.Errorf(
+			"%w: --members omits %s, which could form a second cluster; make sure that nobody restores or starts them, and use --force",
+			ErrRestore,
+			strings.Join(omitted, ", "),
+		)
 	}
 	left := slices.DeleteFunc(slices.Clone(old), func(s raft.Server) bool {
 		return slices.ContainsFunc(next, func(n raft.Server) bool { return n.ID == s.ID || n.Address == s.Address })
@@ -231,7 +263,10 @@ func (how RestoreOptions) checkOmitted(self string, old, next []raft.Server) err
 }
 
 // replaceMembers returns the configuration of the given members and the ids that it drops from old. New members are voters.
-func replaceMembers(old raft.Configuration, given []replica.Member) (next raft.Configuration, gone []string, err error) {
+func replaceMembers(
+	old raft.Configuration,
+	given []replica.Member,
+) (next raft.Configuration, gone []string, err error) {
 	if len(given) == 0 {
 		return old, nil, nil
 	}
@@ -242,11 +277,13 @@ func replaceMembers(old raft.Configuration, given []replica.Member) (next raft.C
 			s.Address = cmp.Or(s.Address, was.Address)
 		}
 		if s.Address == "" {
-			return next, nil, fmt.Errorf("%w: it does not know %s; give its address: %s=HOST:PORT", ErrRestore, m.ID, m.ID)
+			return next, nil, fmt.Errorf("%w: it does not know %s; give its address: %s=HOST:PORT",
+				ErrRestore, m.ID, m.ID)
 		}
 		for _, other := range next.Servers {
 			if other.ID == s.ID || other.Address == s.Address {
-				return next, nil, fmt.Errorf("%w: the members %s at %s and %s at %s share an id or an address", ErrRestore, other.ID, other.Address, s.ID, s.Address)
+				return next, nil, fmt.Errorf("%w: the members %s at %s and %s at %s share an id or an address",
+					ErrRestore, other.ID, other.Address, s.ID, s.Address)
 			}
 		}
 		next.Servers = append(next.Servers, s)
@@ -278,7 +315,8 @@ func (how RestoreOptions) checkExisting(cfg, fresh replica.Config, names []strin
 	if err == nil && !dir.Identity().Origin.IsZero() && !dir.Identity().Admitted {
 		before := cfg.Dir + datadir.BeforeRestore // has the last data that this node really had
 		if _, err := cfg.Disk().Stat(before); err == nil {
-			return fmt.Errorf("%w: %s was restored already, and another restore would delete %s; move that away first", ErrRestore, cfg.Dir, before)
+			return fmt.Errorf("%w: %s was restored already, and another restore would delete %s; move that away first",
+				ErrRestore, cfg.Dir, before)
 		}
 	}
 	if !slices.Contains(names, "state") {
@@ -313,8 +351,12 @@ func rollback(current, next *registry.View) string {
 		c := current.Provinces[code]
 		n := cmp.Or(next.Provinces[code], &registry.Province{})
 		switch {
-		case c.Head != nil && (n.Head == nil || n.Head.Epoch < c.Head.Epoch || (n.Head.Epoch == c.Head.Epoch && n.Head.Sequence < c.Head.Sequence)):
-			return fmt.Sprintf("it would lower the head of %s below %d of epoch %d", code, c.Head.Sequence, c.Head.Epoch)
+		case c.Head != nil &&
+			(n.Head == nil ||
+				n.Head.Epoch < c.Head.Epoch ||
+				(n.Head.Epoch == c.Head.Epoch && n.Head.Sequence < c.Head.Sequence)):
+			return fmt.Sprintf("it would lower the head of %s below %d of epoch %d",
+				code, c.Head.Sequence, c.Head.Epoch)
 		case c.List != nil && (n.List == nil || (n.List.Epoch == c.List.Epoch && n.List.Number < c.List.Number)):
 			return fmt.Sprintf("it would lower the trust list of %s below version %d", code, c.List.Number)
 		case c.Local && n.Log.Size < c.Log.Size:

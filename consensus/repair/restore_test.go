@@ -41,7 +41,8 @@ func TestRestoredMembers(t *testing.T) {
 			continue
 		}
 		if err != nil || !slices.Equal(next.Servers, test.want) || !slices.Equal(gone, test.gone) {
-			t.Errorf("%s: replaceMembers() = %v, gone %v, %v; want %v, gone %v", test.name, next.Servers, gone, err, test.want, test.gone)
+			t.Errorf("%s: replaceMembers() = %v, gone %v, %v; want %v, gone %v",
+				test.name, next.Servers, gone, err, test.want, test.gone)
 		}
 	}
 }

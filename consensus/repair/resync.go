@@ -120,7 +120,10 @@ func findMajority(ctx context.Context, a *replica.Agreement, self string, voters
 			}
 		}
 	}
-	return "", fmt.Errorf("%w: %d of %d voters respond, and no majority agrees; choose the node whose state is right with --from", ErrResync, len(responses), len(voters))
+	return "", fmt.Errorf(
+		"%w: %d of %d voters respond, and no majority agrees; choose the node whose state is right with --from",
+		ErrResync, len(responses), len(voters),
+	)
 }
 
 // fetchState replaces the state by that of another member, and raises the log's term to that of the state.
@@ -143,7 +146,8 @@ func fetchState(ctx context.Context, core *replica.Replica, from string) error {
 	}
 	first, err := core.Log().FirstIndex()
 	if err == nil && first > h.Index+1 {
-		err = fmt.Errorf("%w: that node is at entry %d, and the local Raft log begins with %d", ErrResync, h.Index, first)
+		err = fmt.Errorf("%w: that node is at entry %d, and the local Raft log begins with %d",
+			ErrResync, h.Index, first)
 	}
 	if err == nil {
 		err = core.Log().RaiseTerm(h.Term)
@@ -186,14 +190,16 @@ func (s *stateSender) serve(_ context.Context, from string, q stateRequest) (sta
 		if err != nil {
 			return stateResponse{}, s.supervisor.CheckDisk(err)
 		}
-		s.log.Info("sending the state to a node that diverged", "member", from, "applied", c.Header().Index, "bytes", c.Header().Size)
+		s.log.Info("sending the state to a node that diverged",
+			"member", from, "applied", c.Header().Index, "bytes", c.Header().Size)
 		s.to = from
 		s.offset = 0
 		s.archive = c.Reader()
 		s.idle = time.AfterFunc(stateIdle, s.release)
 	}
 	if s.archive == nil || s.to != from || s.offset != q.Offset {
-		return stateResponse{}, trust.Refuse(trust.Incomplete, "no transfer to %s is at byte %d; start again", from, q.Offset)
+		return stateResponse{}, trust.Refuse(trust.Incomplete, "no transfer to %s is at byte %d; start again",
+			from, q.Offset)
 	}
 	s.idle.Reset(stateIdle)
 	piece := make([]byte, statePiece)

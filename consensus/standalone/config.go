@@ -19,10 +19,14 @@ import (
 
 // Config configures a Registry. Open requires Dir and Pin.
 type Config struct {
-	Dir     string       // the mirror's folder, created if missing. The registry uses only Dir/registry, which the group may read.
-	Pin     trust.Digest // digest of the first national list
-	Storage *atrest.Keys // encrypt the state; nil: plain
-	Cache   int64        // bytes of the block cache; 0: 80 MiB, and more for a state above 0.9 GiB
+	// the mirror's folder, created if missing. The registry uses only Dir/registry, which the group may read.
+	Dir string
+	// digest of the first national list
+	Pin trust.Digest
+	// encrypt the state; nil: plain
+	Storage *atrest.Keys
+	// bytes of the block cache; 0: 80 MiB, and more for a state above 0.9 GiB
+	Cache int64
 
 	Logger *slog.Logger     // nil: no log
 	Clock  func() time.Time // nil: time.Now
@@ -50,7 +54,14 @@ func (c Config) now() trust.Time { return trust.TimeOf(c.Clock()) }
 func (c Config) path() string { return c.FS.PathJoin(c.Dir, "registry") }
 
 func (c Config) store() store.Config {
-	return store.Config{FS: c.FS, Dir: c.FS.PathJoin(c.path(), "state"), Logger: c.Logger, Cache: c.Cache, Keys: c.Storage, Small: true}
+	return store.Config{
+		FS:     c.FS,
+		Dir:    c.FS.PathJoin(c.path(), "state"),
+		Logger: c.Logger,
+		Cache:  c.Cache,
+		Keys:   c.Storage,
+		Small:  true,
+	}
 }
 
 // identity returns the identity of a mirror's data directory, which has no province and no node.
@@ -69,5 +80,6 @@ func (c Config) checkNoNode() error {
 	case have.Node == "":
 		return fmt.Errorf("%w: %s is a part of a mirror's folder; name the folder above it", datadir.ErrWrong, c.Dir)
 	}
-	return fmt.Errorf("%w: %s belongs to node %q of %s, want the folder of a mirror", datadir.ErrWrong, c.Dir, have.Node, have.Province)
+	return fmt.Errorf("%w: %s belongs to node %q of %s, want the folder of a mirror",
+		datadir.ErrWrong, c.Dir, have.Node, have.Province)
 }

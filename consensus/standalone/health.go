@@ -130,7 +130,8 @@ func (r *Registry) checkRoom() error {
 		return nil
 	}
 	if !r.full.Swap(true) {
-		r.cfg.Logger.Error("the disk is nearly full: the mirror stores no new data, and its answers become stale", "free", free, "want", want)
+		r.cfg.Logger.Error("the disk is nearly full: the mirror stores no new data, and its answers become stale",
+			"free", free, "want", want)
 	}
 	return fmt.Errorf("%w: %d MiB are free, want %d", ErrFull, free>>20, want>>20)
 }

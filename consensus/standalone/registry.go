@@ -50,7 +50,9 @@ const (
 // wraps datadir.ErrWrong for the folder of a node, or one with data of another pin. It is a *consensus.StopError for damaged or newer data.
 func Open(cfg Config) (*Registry, error) {
 	if cfg.Dir == "" || cfg.Pin.IsZero() {
-		return nil, errors.New("opening the mirror's registry: the folder or the digest of the first national list is missing")
+		return nil, errors.New(
+			"opening the mirror's registry: the folder or the digest of the first national list is missing",
+		)
 	}
 	r := assemble(cfg)
 	r.mu.Lock()
@@ -140,7 +142,8 @@ func (r *Registry) correctPin() bool {
 	old := r.cfg.identity()
 	old.Pin = have.Pin
 	dir, err := datadir.Load(r.cfg.FS, r.cfg.path(), old)
-	if err != nil || r.openWritable() != nil || r.machine.View().National != nil { // the database's lock excludes a running mirror
+	// the database's lock excludes a running mirror
+	if err != nil || r.openWritable() != nil || r.machine.View().National != nil {
 		return false
 	}
 	return dir.Change(func(id *datadir.Identity) { id.Pin = r.cfg.Pin }) == nil
@@ -151,7 +154,8 @@ func (r *Registry) openWritable() error {
 	c := r.cfg.store()
 	c.Fatal = r.diskFailed
 	c.Damaged = r.diskFailedLater
-	c.Background = func(err error) { // Pebble retries flushes and compactions; on a full disk that would exhaust the memory
+	// Pebble retries flushes and compactions; on a full disk that would exhaust the memory
+	c.Background = func(err error) {
 		if disk.IsFull(err) {
 			r.diskFailedLater(err)
 		}

@@ -58,12 +58,17 @@ func (r *Registry) apply(command any) (state.Reply, error) {
 	case *state.StageLeaves, *state.MarkLeaves: // no verdict depends on them before the next durable commit
 		commit = (*store.Batch).Commit
 	}
-	return r.write(commit, func(b *store.Batch, index uint64) (state.Reply, error) { return r.machine.Apply(b, index, term, data) })
+	return r.write(commit, func(b *store.Batch, index uint64) (state.Reply, error) {
+		return r.machine.Apply(b, index, term, data)
+	})
 }
 
 // write makes the next entry: change fills a batch, commit stores it, and only then do readers see it. An error of either stops the
 // registry, because the machine no longer matches the database.
-func (r *Registry) write(commit func(*store.Batch) error, change func(b *store.Batch, index uint64) (state.Reply, error)) (state.Reply, error) {
+func (r *Registry) write(
+	commit func(*store.Batch) error,
+	change func(b *store.Batch, index uint64) (state.Reply, error),
+) (state.Reply, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.prepare(); err != nil {

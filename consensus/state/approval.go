@@ -19,7 +19,9 @@ const ApprovalRequired trust.RefusalCode = "approval-required"
 // or a seal reaches all credentials under it. A correction undoes a final status, and a credential's expiry date decides
 // until when answers to queries call it valid.
 func NeedsApproval(e statuslog.Event) bool {
-	return e.Status.Final() || e.Corrects != nil || (!e.Kind.OfFile() && (e.Kind != statuslog.KindCredential || !e.Expires.IsZero()))
+	return e.Status.Final() ||
+		e.Corrects != nil ||
+		(!e.Kind.OfFile() && (e.Kind != statuslog.KindCredential || !e.Expires.IsZero()))
 }
 
 // A dayCount counts the events of one authority that had no second officer.
@@ -45,7 +47,12 @@ func Unapproved(r store.Reader, authority string, now trust.Time) (int, error) {
 
 // checkOfficers applies the rule of the second officer to a batch that the operator has signed. The caller must call appended once the
 // batch is in the log. A request whose idempotency key is the ID of a proposal stands for that proposal.
-func (p *province) checkOfficers(b *store.Batch, s *statuslog.SignedBatch, parts []Part, now trust.Time) (appended func(Receipt), _ error) {
+func (p *province) checkOfficers(
+	b *store.Batch,
+	s *statuslog.SignedBatch,
+	parts []Part,
+	now trust.Time,
+) (appended func(Receipt), _ error) {
 	for _, part := range parts {
 		id, err := trust.ParseDigest(part.Key)
 		if err != nil {
@@ -62,12 +69,18 @@ func (p *province) checkOfficers(b *store.Batch, s *statuslog.SignedBatch, parts
 		}
 	}
 	limit := int(p.list.ApprovalAbove)
-	if limit == 0 || strings.HasPrefix(s.Authority, " ") { // no officer speaks for a reserved name, such as statuslog.DisputeAuthority
+	// no officer speaks for a reserved name, such as statuslog.DisputeAuthority
+	if limit == 0 || strings.HasPrefix(s.Authority, " ") {
 		return func(Receipt) {}, nil
 	}
-	changes := slices.DeleteFunc(slices.Clone(s.Events), func(e statuslog.Event) bool { return e.Kind == statuslog.KindIssuance })
+	changes := slices.DeleteFunc(slices.Clone(s.Events), func(e statuslog.Event) bool {
+		return e.Kind == statuslog.KindIssuance
+	})
 	if slices.ContainsFunc(changes, NeedsApproval) {
-		return nil, trust.Refuse(ApprovalRequired, "a final status, a correction, an expiry date, a certificate or a seal needs a second officer; propose the change in the console")
+		return nil, trust.Refuse(
+			ApprovalRequired,
+			"a final status, a correction, an expiry date, a certificate or a seal needs a second officer; propose the change in the console",
+		)
 	}
 	if err := p.checkNoVoidFinal(b, s.Authority, changes); err != nil {
 		return nil, err
@@ -75,7 +88,11 @@ func (p *province) checkOfficers(b *store.Batch, s *statuslog.SignedBatch, parts
 	before, err := Unapproved(b, s.Authority, now)
 	count := dayCount{Day: dayOf(now), Events: before + len(changes)}
 	if err == nil && count.Events > limit {
-		err = trust.Refuse(ApprovalRequired, "more than %d changes a day need a second officer, and %d were made; propose the change in the console", limit, before)
+		err = trust.Refuse(
+			ApprovalRequired,
+			"more than %d changes a day need a second officer, and %d were made; propose the change in the console",
+			limit, before,
+		)
 	}
 	return func(Receipt) { b.Set(unapprovedKey(s.Authority), encode(count)) }, err
 }
@@ -112,14 +129,22 @@ func (p *province) checkNoVoidFinal(b *store.Batch, authority string, events []s
 			return err
 		}
 		if found {
-			return trust.Refuse(ApprovalRequired, "a final status of the credential was taken back, so its changes need a second officer; propose the change in the console")
+			return trust.Refuse(
+				ApprovalRequired,
+				"a final status of the credential was taken back, so its changes need a second officer; propose the change in the console",
+			)
 		}
 	}
 	return nil
 }
 
 // checkApproved checks that s has exactly the events of an approved proposal. It closes the proposal as outdated if a subject has changed.
-func (p *province) checkApproved(b *store.Batch, s *statuslog.SignedBatch, proposal *Proposal, events []statuslog.Event) error {
+func (p *province) checkApproved(
+	b *store.Batch,
+	s *statuslog.SignedBatch,
+	proposal *Proposal,
+	events []statuslog.Event,
+) error {
 	if stage := proposal.StatusAt(s.Time); stage != ProposalApproved {
 		return trust.Refuse(Conflict, "the proposal is %s", stage)
 	}
@@ -135,7 +160,10 @@ func (p *province) checkApproved(b *store.Batch, s *statuslog.SignedBatch, propo
 		return err
 	}
 	proposal.moveTo(b, s.Authority, ProposalOutdated)
-	return trust.Refuse(Conflict, "a credential has changed while the proposal waited; read its history and propose again")
+	return trust.Refuse(
+		Conflict,
+		"a credential has changed while the proposal waited; read its history and propose again",
+	)
 }
 
 // historyOf returns a digest that changes with each event of the authority about a subject of events. It also changes with the subject

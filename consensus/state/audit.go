@@ -49,7 +49,8 @@ func CheckStored(v store.Reader, p trust.Province, index uint64, raw []byte) (*s
 		return nil, false, fmt.Errorf("reading its metadata: %w", err)
 	}
 	if k != metadataOf(s, leaf.Position, k.Verified) {
-		return nil, false, fmt.Errorf("its metadata says batch %d of %s, the leaf has %d of %s", k.Number, k.Authority, s.Number, s.Authority)
+		return nil, false, fmt.Errorf("its metadata says batch %d of %s, the leaf has %d of %s",
+			k.Number, k.Authority, s.Number, s.Authority)
 	}
 	check := func(what string, n int, key, want []byte) {
 		same := false

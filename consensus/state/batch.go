@@ -38,7 +38,11 @@ func (m *Machine) appendable() (*province, error) {
 		return nil, err
 	}
 	if p.log.diverged {
-		return nil, trust.Refuse(trust.NotReady, "the log of %s is not the one that the national list names for epoch %d", m.own, p.epoch)
+		return nil, trust.Refuse(
+			trust.NotReady,
+			"the log of %s is not the one that the national list names for epoch %d",
+			m.own, p.epoch,
+		)
 	}
 	if p.list == nil {
 		return nil, trust.Refuse(trust.NotReady, "%s has not published a trust list", m.own)
@@ -47,7 +51,12 @@ func (m *Machine) appendable() (*province, error) {
 }
 
 // appendBatch appends s to the province's own log. A batch that the log already contains gets its earlier receipt.
-func (p *province) appendBatch(b *store.Batch, s *statuslog.SignedBatch, now trust.Time, skew time.Duration) (Receipt, error) {
+func (p *province) appendBatch(
+	b *store.Batch,
+	s *statuslog.SignedBatch,
+	now trust.Time,
+	skew time.Duration,
+) (Receipt, error) {
 	if earlier, found, err := p.log.db().receipt(b, s.Digest); err != nil || found {
 		return earlier, err
 	}
@@ -123,7 +132,12 @@ type backReader interface {
 }
 
 // lastCRL returns the last event about a series of CRLs whose position is not hidden, or none. It reads no earlier event.
-func lastCRL(r backReader, code trust.Province, subject trust.Subject, hidden func(position uint64) bool) (last []statuslog.Entry, err error) {
+func lastCRL(
+	r backReader,
+	code trust.Province,
+	subject trust.Subject,
+	hidden func(position uint64) bool,
+) (last []statuslog.Entry, err error) {
 	lower, upper := store.AuthorityEvents(code, uint8(statuslog.KindCRL), subject, statuslog.CRLAuthority)
 	err = r.ScanBack(lower, upper, func(key, _ []byte) error {
 		e, ok, err := readEvent(r, code, key, hidden)

@@ -18,7 +18,8 @@ func TestBlocksReadLikeThePayload(t *testing.T) {
 				want := payload[min(from, size):min(from+length, size)]
 				n, err := kept.ReadAt(got, int64(from))
 				if !bytes.Equal(got[:n], want) || (err == io.EOF) != (n < length) {
-					t.Errorf("ReadAt(%d bytes, %d) of %d = %d, %v, want %d bytes of the payload", length, from, size, n, err, len(want))
+					t.Errorf("ReadAt(%d bytes, %d) of %d = %d, %v, want %d bytes of the payload",
+						length, from, size, n, err, len(want))
 				}
 			}
 		}

@@ -44,7 +44,9 @@ func (c canon) log(t *statuslog.Tree, e logEnd) canon {
 
 // reply omits the message, which may differ between builds.
 func (c canon) reply(r *Reply) canon {
-	c = c.number(uint64(r.Outcome)).text(string(r.Code)).number(r.Got).number(r.Expected).number(uint64(len(r.Receipts)))
+	c = c.number(
+		uint64(r.Outcome),
+	).text(string(r.Code)).number(r.Got).number(r.Expected).number(uint64(len(r.Receipts)))
 	for i := range r.Receipts {
 		t := &r.Receipts[i]
 		c = c.text(t.Authority).number(t.Number).number(t.Position).time(t.Recorded).
@@ -59,7 +61,9 @@ func (c canon) anchors(l *storedList) canon {
 		return c.flag(false)
 	}
 	f := &l.Findings
-	return c.flag(true).number(f.Version).digest(f.InputDigest).flag(f.ListKeysRevoked).number(f.Counting).number(f.Refused).digest(sha256.Sum256(f.Outcomes))
+	return c.flag(true).number(f.Version).digest(
+		f.InputDigest,
+	).flag(f.ListKeysRevoked).number(f.Counting).number(f.Refused).digest(sha256.Sum256(f.Outcomes))
 }
 
 // sumOfBatch returns the digest of a parsed batch that follows the digest before. It hashes in pieces, to avoid a copy of all events.
@@ -79,7 +83,10 @@ func sumOfBatch(before Digest, s *statuslog.SignedBatch) (sum Digest) {
 }
 
 func (c canon) event(e *statuslog.Event) canon {
-	c = append(c, byte(e.Kind)).digest(e.Subject).text(string(e.Status)).text(e.Reason).text(e.SourceCode).time(e.Effective).time(e.Expires)
+	c = append(
+		c,
+		byte(e.Kind),
+	).digest(e.Subject).text(string(e.Status)).text(e.Reason).text(e.SourceCode).time(e.Effective).time(e.Expires)
 	for _, l := range []*statuslog.Link{e.Predecessor, e.Successor} {
 		c = c.flag(l != nil)
 		if l != nil {

@@ -54,7 +54,17 @@ func TestReplyRoundTrip(t *testing.T) {
 		{Index: 7},
 		{Index: 8, Outcome: Refused, Code: trust.Rollback, Detail: "below"},
 		{Index: 9, Outcome: NumberWrong, Detail: "A", Got: 3, Expected: 2},
-		{Index: 10, Receipts: []Receipt{{Authority: "A", Number: 1, Position: 2, Recorded: 3, Index: 10, Digest: trust.Digest{1}}}},
+		{
+			Index: 10,
+			Receipts: []Receipt{{
+				Authority: "A",
+				Number:    1,
+				Position:  2,
+				Recorded:  3,
+				Index:     10,
+				Digest:    trust.Digest{1},
+			}},
+		},
 	} {
 		got, err := DecodeReply(want.Encode())
 		if err != nil || !reflect.DeepEqual(got, want) {

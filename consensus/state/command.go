@@ -88,18 +88,22 @@ func NewSignHead(basis Basis, h *head.Verified) *SignHead {
 
 // AcceptUpdate accepts a foreign province's head, the list that it pins and the log up to the size that it pins.
 type AcceptUpdate struct {
-	_          struct{} `cbor:",toarray"`
-	Now        trust.Time
-	Basis      Basis
-	Province   trust.Province
-	Head       []byte
-	List       []byte // like PublishList.Raw; nil: the stored list
-	From       uint64 // index of the first leaf
-	Leaves     [][]byte
-	Unverified []uint64     // indexes of Leaves whose signature was not verified: key not listed, or signature bad
-	Verified   []uint64     // indexes below Basis.Size whose signatures verify under keys that are new in the list
-	StagedList trust.Digest // under which the staged leaves that the proposer saw were verified; zero: several, or none staged
-	New        *NewList     // about List, set by the leader; nil: without List
+	_        struct{} `cbor:",toarray"`
+	Now      trust.Time
+	Basis    Basis
+	Province trust.Province
+	Head     []byte
+	List     []byte // like PublishList.Raw; nil: the stored list
+	From     uint64 // index of the first leaf
+	Leaves   [][]byte
+	// indexes of Leaves whose signature was not verified: key not listed, or signature bad
+	Unverified []uint64
+	// indexes below Basis.Size whose signatures verify under keys that are new in the list
+	Verified []uint64
+	// under which the staged leaves that the proposer saw were verified; zero: several, or none staged
+	StagedList trust.Digest
+	// about List, set by the leader; nil: without List
+	New *NewList
 }
 
 // StageLeaves stores leaves of a foreign or a lost log ahead of the head that pins them. Without leaves, it drops staged ones.
@@ -168,11 +172,13 @@ type GiveUp struct {
 
 // FinishRecovery ends recovery.
 type FinishRecovery struct {
-	_            struct{} `cbor:",toarray"`
-	Now          trust.Time
-	Basis        Basis
-	HighestHeads [][]byte // the highest verified heads that peers have; the own one must be accepted, foreign ones become minimum heads
-	Mirrors      []string // see registry.Loss
+	_     struct{} `cbor:",toarray"`
+	Now   trust.Time
+	Basis Basis
+	// the highest verified heads that peers have; the own one must be accepted, foreign ones become minimum heads
+	HighestHeads [][]byte
+	// see registry.Loss
+	Mirrors []string
 }
 
 // ResetTime sets the registry's clock back to Now. A leader with a wrong clock may have left a future time, which makes all nodes

@@ -20,11 +20,14 @@ func TestCompressedList(t *testing.T) {
 		t.Errorf("DecompressList of a list as carried = %d bytes, %v, want it as it is", len(again), err)
 	}
 	for name, bad := range map[string][]byte{
-		"cut off":                         compressed[:len(compressed)-1],
-		"its beginning":                   compressed[:4],
-		"more than once":                  append(bytes.Clone(compressed), zstdMagic...),
-		"a larger list than any may be":   CompressList(make([]byte, list.MaxBytes+1)),
-		"two that are too large together": append(CompressList(make([]byte, list.MaxBytes)), CompressList(make([]byte, 1))...),
+		"cut off":                       compressed[:len(compressed)-1],
+		"its beginning":                 compressed[:4],
+		"more than once":                append(bytes.Clone(compressed), zstdMagic...),
+		"a larger list than any may be": CompressList(make([]byte, list.MaxBytes+1)),
+		"two that are too large together": append(
+			CompressList(make([]byte, list.MaxBytes)),
+			CompressList(make([]byte, 1))...,
+		),
 	} {
 		if again, err := DecompressList(bad); err == nil {
 			t.Errorf("%s: DecompressList() = %d bytes, want an error", name, len(again))

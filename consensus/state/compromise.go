@@ -32,16 +32,20 @@ func rememberHead(b *store.Batch, p *province, d *head.Document) {
 
 // PastHeads returns the envelopes of the remembered heads of an epoch, oldest first. It omits the first skip and returns at most limit.
 func PastHeads(r store.Reader, code trust.Province, epoch uint64, skip, limit int) (heads [][]byte, err error) {
-	err = r.Scan(store.PastHeadKey(code, epoch, 0, 0), store.PastHeadKey(code, epoch+1, 0, 0), func(_, raw []byte) error {
-		if len(heads) == limit {
-			return errEnough
-		}
-		skip--
-		if skip < 0 {
-			heads = append(heads, bytes.Clone(raw))
-		}
-		return nil
-	})
+	err = r.Scan(
+		store.PastHeadKey(code, epoch, 0, 0),
+		store.PastHeadKey(code, epoch+1, 0, 0),
+		func(_, raw []byte) error {
+			if len(heads) == limit {
+				return errEnough
+			}
+			skip--
+			if skip < 0 {
+				heads = append(heads, bytes.Clone(raw))
+			}
+			return nil
+		},
+	)
 	if err != nil && err != errEnough {
 		return nil, fmt.Errorf("reading the earlier heads of %s: %w", code, err)
 	}
@@ -53,16 +57,20 @@ func PastHeads(r store.Reader, code trust.Province, epoch uint64, skip, limit in
 func NextListHead(r store.Reader, code trust.Province, epoch, number uint64) (before, next *head.Document, err error) {
 	var last []byte
 	later := store.PastHeadKey(code, epoch, number, math.MaxUint64)
-	err = r.Scan(store.PastHeadKey(code, epoch, number, 0), store.PastHeadKey(code, math.MaxUint64, 0, 0), func(key, raw []byte) (err error) {
-		if bytes.Compare(key, later) < 0 {
-			last = append(last[:0], raw...)
-			return nil
-		}
-		if next, err = head.Read(raw); err == nil && last != nil {
-			before, err = head.Read(last)
-		}
-		return cmp.Or(err, errEnough)
-	})
+	err = r.Scan(
+		store.PastHeadKey(code, epoch, number, 0),
+		store.PastHeadKey(code, math.MaxUint64, 0, 0),
+		func(key, raw []byte) (err error) {
+			if bytes.Compare(key, later) < 0 {
+				last = append(last[:0], raw...)
+				return nil
+			}
+			if next, err = head.Read(raw); err == nil && last != nil {
+				before, err = head.Read(last)
+			}
+			return cmp.Or(err, errEnough)
+		},
+	)
 	if err != nil && err != errEnough {
 		return nil, nil, fmt.Errorf("reading the earlier heads of %s: %w", code, err)
 	}

@@ -56,13 +56,14 @@ const (
 // covered lists the tables by the first byte of their keys (see consensus/storage/store/keys.go). A write to an unlisted table stops the node, so the
 // first test of a new command reveals missing coverage.
 var covered = [256]covering{
-	'm': bySummary, 'n': bySummary, 'r': bySummary, 'p': bySummary, 'l': bySummary, 'x': bySummary, 'h': bySummary, 'w': bySummary, 'q': bySummary,
-	'f': bySummary, 'g': bySummary, // 'g': each proof is in the summary during its epoch
-	'b': bySummary, 's': bySummary, 'i': bySummary, 'I': bySummary, 'd': bySummary, // the root of the log, and which leaves do not count
-	'H': bySummary, // each earlier head was in the summary
-	'a': bySummary, // each digest includes the previous one
-	'c': byMembers, 't': byMembers, 'y': byMembers,
-	'N': byCommand,                 // notes
+	'm': bySummary, 'n': bySummary, 'r': bySummary, 'p': bySummary, 'l': bySummary, 'x': bySummary,
+	// 'g': each proof is in the summary during its epoch
+	'h': bySummary, 'w': bySummary, 'q': bySummary, 'f': bySummary, 'g': bySummary,
+	// the root of the log, and which leaves do not count
+	'b': bySummary, 's': bySummary, 'i': bySummary, 'I': bySummary, 'd': bySummary,
+	'H': bySummary,                                                 // each earlier head was in the summary
+	'a': bySummary,                                                 // each digest includes the previous one
+	'c': byMembers, 't': byMembers, 'y': byMembers, 'N': byCommand, // notes
 	'O': byCommand,                 // objections
 	'S': byCommand,                 // province settings
 	'j': byCommand,                 // pieces of a command that has no effect yet
@@ -95,7 +96,13 @@ func (f *digestChain) load(v *store.View, applied uint64) error {
 }
 
 // append computes and stores the digest of an applied entry. summary appends the state after the entry.
-func (f *digestChain) append(b *store.Batch, entry Decided, command []byte, reply *Reply, summary func(canon) canon) error {
+func (f *digestChain) append(
+	b *store.Batch,
+	entry Decided,
+	command []byte,
+	reply *Reply,
+	summary func(canon) canon,
+) error {
 	for _, table := range b.Tables() {
 		switch covered[table] {
 		case byNothing:
@@ -106,7 +113,9 @@ func (f *digestChain) append(b *store.Batch, entry Decided, command []byte, repl
 			}
 		}
 	}
-	c := f.buffer[:0].number(digestForm).digest(f.last).number(entry.Index).number(uint64(entry.Kind)).digest(sha256.Sum256(command)).reply(reply)
+	c := f.buffer[:0].number(digestForm).digest(f.last).number(entry.Index).number(
+		uint64(entry.Kind),
+	).digest(sha256.Sum256(command)).reply(reply)
 	c = summary(append(c.number(uint64(len(f.noted))), f.noted...))
 	entry.Digest = c.sum()
 	f.buffer = c
@@ -161,8 +170,13 @@ func (p *province) summary(c canon) canon {
 		p.anchors.sum = canon(nil).anchors(p.list).sum()
 	}
 	c = c.text(string(p.code)).flag(p.entry != nil).number(p.epoch).number(p.log.given).flag(p.log.diverged)
-	c = c.log(p.log.tree, p.log.end).digest(p.log.leafCount.sum).log(p.log.staged, p.log.stagedEnd).digest(p.log.stagedList)
-	c = c.digest(p.anchors.sum).flag(p.shrunk != "").flag(p.keyDropped).digest(p.lastComplete).digest(sha256.Sum256(p.pending))
+	c = c.log(
+		p.log.tree,
+		p.log.end,
+	).digest(p.log.leafCount.sum).log(p.log.staged, p.log.stagedEnd).digest(p.log.stagedList)
+	c = c.digest(
+		p.anchors.sum,
+	).flag(p.shrunk != "").flag(p.keyDropped).digest(p.lastComplete).digest(sha256.Sum256(p.pending))
 	var documents [5]trust.Digest // zero: there is none
 	if p.list != nil {
 		documents[0] = p.list.Digest

@@ -28,17 +28,19 @@ func TestSummaryHasEveryField(t *testing.T) {
 		return tree
 	}
 	changes := map[string]func(p *province){
-		"code":         func(p *province) { p.code = "330000" },
-		"entry":        func(p *province) { p.entry = &national.Province{} },
-		"epoch":        func(p *province) { p.epoch++ },
-		"tree":         func(p *province) { p.log.tree = longer() },
-		"end":          func(p *province) { p.log.end.Recorded++ },
-		"staged":       func(p *province) { p.log.staged.Append([]byte{2}) },
-		"stagedEnd":    func(p *province) { p.log.stagedEnd.Position++ },
-		"stagedList":   func(p *province) { p.log.stagedList = digest },
-		"diverged":     func(p *province) { p.log.diverged = true },
-		"given":        func(p *province) { p.log.given++ },
-		"list":         func(p *province) { p.list = newStoredList(nil, &Facts{Summary: list.Summary{Digest: digest}}, nil) },
+		"code":       func(p *province) { p.code = "330000" },
+		"entry":      func(p *province) { p.entry = &national.Province{} },
+		"epoch":      func(p *province) { p.epoch++ },
+		"tree":       func(p *province) { p.log.tree = longer() },
+		"end":        func(p *province) { p.log.end.Recorded++ },
+		"staged":     func(p *province) { p.log.staged.Append([]byte{2}) },
+		"stagedEnd":  func(p *province) { p.log.stagedEnd.Position++ },
+		"stagedList": func(p *province) { p.log.stagedList = digest },
+		"diverged":   func(p *province) { p.log.diverged = true },
+		"given":      func(p *province) { p.log.given++ },
+		"list": func(p *province) {
+			p.list = newStoredList(nil, &Facts{Summary: list.Summary{Digest: digest}}, nil)
+		},
 		"shrunk":       func(p *province) { p.shrunk = "an anchor" },
 		"keyDropped":   func(p *province) { p.keyDropped = true },
 		"lastComplete": func(p *province) { p.lastComplete = digest },
@@ -155,7 +157,11 @@ func TestDigestTellsDecisionsApart(t *testing.T) {
 		}
 		return nil
 	})
-	if p.apply(&PublishList{Now: consensustest.Start, Basis: basis, Raw: w.Provinces[consensustest.Own].NextList(nil).Raw}) {
+	if p.apply(&PublishList{
+		Now:   consensustest.Start,
+		Basis: basis,
+		Raw:   w.Provinces[consensustest.Own].NextList(nil).Raw,
+	}) {
 		t.Fatal("one node took a trust list that the other refused, and their digests are equal")
 	}
 	for range 3 {
@@ -211,7 +217,11 @@ func TestMinimumHeadSurvivesRestart(t *testing.T) {
 	foreign := w.Provinces[consensustest.Foreign]
 	foreign.NextList(nil)
 	p.apply(&AcceptNational{Now: consensustest.Start, Pin: basis.National, Raws: w.Raws()})
-	p.apply(&FinishRecovery{Now: consensustest.Start, Basis: basis, HighestHeads: [][]byte{foreign.NextHead(consensustest.Start, nil).Raw}})
+	p.apply(&FinishRecovery{
+		Now:          consensustest.Start,
+		Basis:        basis,
+		HighestHeads: [][]byte{foreign.NextHead(consensustest.Start, nil).Raw},
+	})
 	if p.nodes[0].provinces[foreign.Code].minHead == nil {
 		t.Fatal("recovery has set no minimum head")
 	}

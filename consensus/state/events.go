@@ -18,14 +18,22 @@ const maxExamined = 16 * statuslog.MaxHistory
 // Events returns an authority's counting and void events about a subject, in log order. It ignores staged leaves. An empty authority
 // selects all authorities. The work for each authority is bounded: a longer history is replaced by a statuslog.Overflow. v must be the
 // database view that p belongs to. Of kind crl, it returns only the last event.
-func Events(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
+func Events(
+	v *store.View,
+	p *registry.Province,
+	authority string,
+	kind statuslog.Kind,
+	subject trust.Subject,
+) ([]statuslog.Entry, error) {
 	if kind == statuslog.KindDispute || kind == statuslog.KindCRL { // every verdict asks, and many logs have none
 		if has, err := v.HasEvents(p.Code, uint8(kind)); !has {
 			return nil, fault(err)
 		}
 	}
 	if kind == statuslog.KindCRL {
-		return lastCRL(v, p.Code, subject, func(position uint64) bool { return hidden(p, position) || p.NotCounting.Has(position) })
+		return lastCRL(v, p.Code, subject, func(position uint64) bool {
+			return hidden(p, position) || p.NotCounting.Has(position)
+		})
 	}
 	logged, err := loggedEvents(v, p, authority, kind, subject)
 	if err != nil {
@@ -35,7 +43,13 @@ func Events(v *store.View, p *registry.Province, authority string, kind statuslo
 }
 
 // loggedEvents is Events without the truncated ones.
-func loggedEvents(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
+func loggedEvents(
+	v *store.View,
+	p *registry.Province,
+	authority string,
+	kind statuslog.Kind,
+	subject trust.Subject,
+) ([]statuslog.Entry, error) {
 	var prefix []byte
 	if authority == "" {
 		prefix = store.EventPrefix(p.Code, uint8(kind), subject)

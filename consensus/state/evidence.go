@@ -87,7 +87,8 @@ func (p *province) record(b *store.Batch, proven *proof) error {
 	case e.A.Province != p.code:
 		return trust.Refuse(trust.Malformed, "two heads that do not prove that %s contradicted itself", p.code)
 	case e.A.Epoch != p.entry.Epoch:
-		return trust.Refuse(trust.WrongEpoch, "heads of epoch %d of %s, which is in %d", e.A.Epoch, p.code, p.entry.Epoch)
+		return trust.Refuse(trust.WrongEpoch, "heads of epoch %d of %s, which is in %d",
+			e.A.Epoch, p.code, p.entry.Epoch)
 	}
 	p.setEvidence(b, e)
 	return nil

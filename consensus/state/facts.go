@@ -83,7 +83,8 @@ func StoredFacts(r store.Reader, p trust.Province) (*Facts, error) {
 
 // CheckFacts compares stored facts with recomputed ones. It ignores messages, which may differ between builds.
 func CheckFacts(stored, again *Facts) error {
-	if string(encode(stored.Summary)) != string(encode(again.Summary)) || string(stored.Signers) != string(again.Signers) {
+	if string(encode(stored.Summary)) != string(encode(again.Summary)) ||
+		string(stored.Signers) != string(again.Signers) {
 		return fmt.Errorf("the stored facts do not match the list")
 	}
 	if stored.Findings.InputDigest != again.Findings.InputDigest {

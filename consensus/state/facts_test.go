@@ -50,16 +50,23 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	doc := w.Provinces[own].NextList(nil)
 	entry, _ := first.Province(own)
 	facts := NewFacts(doc, entry, first.Roots)
-	publish := &PublishList{Now: consensustest.Start, Basis: Basis{National: first.Digest}, Raw: []byte("this is no list"), New: &NewList{Facts: *facts}}
+	publish := &PublishList{
+		Now:   consensustest.Start,
+		Basis: Basis{National: first.Digest},
+		Raw:   []byte("this is no list"),
+		New:   &NewList{Facts: *facts},
+	}
 	held := apply(publish, Applied).Provinces[own].List
 	if held.Digest != doc.Digest || held.Counting != facts.Findings.Counting || held.Counting == 0 {
-		t.Errorf("in force is list %s with %d anchors, want %s with %d", held.Digest.Short(), held.Counting, doc.Digest.Short(), facts.Findings.Counting)
+		t.Errorf("in force is list %s with %d anchors, want %s with %d",
+			held.Digest.Short(), held.Counting, doc.Digest.Short(), facts.Findings.Counting)
 	}
 
 	m = load()
 	held = m.View().Provinces[own].List
 	if held.Digest != doc.Digest || held.Counting != facts.Findings.Counting {
-		t.Errorf("after a restart list %s with %d anchors is in force, want %s with %d", held.Digest.Short(), held.Counting, doc.Digest.Short(), facts.Findings.Counting)
+		t.Errorf("after a restart list %s with %d anchors is in force, want %s with %d",
+			held.Digest.Short(), held.Counting, doc.Digest.Short(), facts.Findings.Counting)
 	}
 
 	next := w.NextNational(func(l *national.List) { l.Operator = "another name" })
@@ -86,7 +93,8 @@ func TestApplyingVerifiesNothing(t *testing.T) {
 	v := apply(change, Applied)
 	got := v.Provinces[own].List
 	if got.InputDigest != again.Findings.InputDigest || got.Counting != again.Findings.Counting || got.Refused == 0 {
-		t.Errorf("%d anchors count and %d do not, want %d and %d, as the leader found out anew", got.Counting, got.Refused, again.Findings.Counting, again.Findings.Refused)
+		t.Errorf("%d anchors count and %d do not, want %d and %d, as the leader found out anew",
+			got.Counting, got.Refused, again.Findings.Counting, again.Findings.Refused)
 	}
 	change.Before = first.Digest
 	apply(change, Stale)

@@ -34,12 +34,15 @@ func FindFork(r store.Reader, inForce, d *national.Document) (fork *registry.For
 
 // ForkRefusal returns the Equivocation refusal for the rival of a fork.
 func ForkRefusal(f *registry.Fork) error {
-	return trust.Refuse(trust.Equivocation, "the national list has forked: %s contradicts list %d; the proof is kept", f.Rival, f.Sequence)
+	return trust.Refuse(trust.Equivocation, "the national list has forked: %s contradicts list %d; the proof is kept",
+		f.Rival, f.Sequence)
 }
 
 // recordFork stores a fork and its rival for ever, and returns the refusal of the rival.
 func (n *nationalChain) recordFork(b *store.Batch, f *registry.Fork, rival *national.Document) error {
-	if !slices.ContainsFunc(n.forks, func(o registry.Fork) bool { return o.Rival == f.Rival && len(o.Signers) >= len(f.Signers) }) {
+	if !slices.ContainsFunc(n.forks, func(o registry.Fork) bool {
+		return o.Rival == f.Rival && len(o.Signers) >= len(f.Signers)
+	}) {
 		n.forks = append(n.forks, *f)
 		b.Set(forksKey, encode(n.forks))
 		b.Set(store.RivalKey(f.Rival), rival.Raw)

@@ -55,7 +55,8 @@ func (p *province) mayPrepareHead() error {
 	case p.list.Epoch != p.entry.Epoch:
 		return trust.Refuse(trust.NotReady, "%s has not published a trust list in epoch %d", p.code, p.entry.Epoch)
 	case p.log.diverged:
-		return trust.Refuse(trust.NotReady, "the log of %s is not the one that the national list names for epoch %d", p.code, p.epoch)
+		return trust.Refuse(trust.NotReady, "the log of %s is not the one that the national list names for epoch %d",
+			p.code, p.epoch)
 	case p.pending != nil:
 		return trust.Refuse(trust.NotReady, "a head of %s waits for its signature", p.code)
 	}
@@ -78,7 +79,8 @@ func (m *Machine) signHead(b *store.Batch, c *SignHead) error {
 		return trust.Refuse(trust.NotReady, "no head of %s waits for a signature", p.code)
 	}
 	if want := sm3.Sum(p.pending); d.Digest != want {
-		return trust.Refuse(trust.DigestMismatch, "the signed head of %s has digest %s, want %s, which was agreed", p.code, d.Digest.Short(), want.Short())
+		return trust.Refuse(trust.DigestMismatch, "the signed head of %s has digest %s, want %s, which was agreed",
+			p.code, d.Digest.Short(), want.Short())
 	}
 	p.setHead(b, d)
 	p.pending = nil

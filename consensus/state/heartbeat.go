@@ -63,7 +63,10 @@ func (p *province) loadHeartbeats(r store.Reader) error {
 		if err := loadInto(r, heartbeatKey(interval.Authority), &s); err != nil {
 			return fmt.Errorf("reading the issuer heartbeats of %s: %w", interval.Authority, err)
 		}
-		p.heartbeats.times = append(p.heartbeats.times, registry.OwnHeartbeats{HeartbeatTimes: head.HeartbeatTimes{First: s.First, Latest: s.Latest}, Generation: s.Generation})
+		p.heartbeats.times = append(p.heartbeats.times, registry.OwnHeartbeats{
+			HeartbeatTimes: head.HeartbeatTimes{First: s.First, Latest: s.Latest},
+			Generation:     s.Generation,
+		})
 	}
 	return nil
 }
@@ -79,7 +82,8 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 		return err
 	}
 	if hb.Time > c.Now.Add(m.national.skew()) {
-		return trust.Refuse(trust.FromFuture, "time %s of the issuer heartbeat is later than %s, want at most %s ahead", hb.Time, c.Now, m.national.skew())
+		return trust.Refuse(trust.FromFuture, "time %s of the issuer heartbeat is later than %s, want at most %s ahead",
+			hb.Time, c.Now, m.national.skew())
 	}
 	latest := min(hb.Time, c.Now)
 	s := p.heartbeats.times[i]
@@ -115,16 +119,26 @@ func (m *Machine) recordHeartbeat(b *store.Batch, c *RecordHeartbeat) error {
 func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 	hb := &c.Heartbeat
 	if hb.Province != p.code {
-		return 0, trust.Refuse(trust.ForeignProvince, "issuer heartbeat of %s, this is the registry of %s", hb.Province, p.code)
+		return 0, trust.Refuse(trust.ForeignProvince, "issuer heartbeat of %s, this is the registry of %s",
+			hb.Province, p.code)
 	}
 	counter, err := p.log.leafCount.counting()
 	if err != nil {
 		return 0, err
 	}
 	if c.Key != (trust.KeyID{}) {
-		err = counter.CheckSigner(statuslog.LeafMeta{Position: p.log.nextPosition(), Province: p.code, Authority: hb.Authority, KeyID: c.Key})
+		err = counter.CheckSigner(statuslog.LeafMeta{
+			Position:  p.log.nextPosition(),
+			Province:  p.code,
+			Authority: hb.Authority,
+			KeyID:     c.Key,
+		})
 	} else if !counter.Operated(hb.Authority) {
-		err = trust.Refuse(trust.UnknownKey, "the operator does not sign for the authority %.40q, so its status key must sign an issuer heartbeat", hb.Authority)
+		err = trust.Refuse(
+			trust.UnknownKey,
+			"the operator does not sign for the authority %.40q, so its status key must sign an issuer heartbeat",
+			hb.Authority,
+		)
 	}
 	i, hasInterval := p.list.HeartbeatIndex(hb.Authority)
 	switch last := counter.Expected(hb.Authority) - 1; {
@@ -133,9 +147,16 @@ func (p *province) checkHeartbeat(c *RecordHeartbeat) (int, error) {
 	case !hasInterval:
 		return 0, trust.Refuse(Conflict, "the trust list has no interval for the authority %.40q", hb.Authority)
 	case hb.Generation != p.heartbeats.times[i].Generation:
-		return 0, trust.Refuse(Conflict, "the log may have lost changes of the authority; read the profile again, and compare the whole source with the log")
+		return 0, trust.Refuse(
+			Conflict,
+			"the log may have lost changes of the authority; read the profile again, and compare the whole source with the log",
+		)
 	case hb.Batch > last:
-		return 0, trust.Refuse(Conflict, "the issuer heartbeat names batch %d, and the authority's last in the log is %d", hb.Batch, last)
+		return 0, trust.Refuse(
+			Conflict,
+			"the issuer heartbeat names batch %d, and the authority's last in the log is %d",
+			hb.Batch, last,
+		)
 	}
 	return i, nil
 }

@@ -40,7 +40,16 @@ func (r *replicas) heartbeat(authority string) registry.HeartbeatState {
 
 // heartbeatCommand returns a good issuer heartbeat.
 func (r *replicas) heartbeatCommand(authority string, at trust.Time) *RecordHeartbeat {
-	c := &RecordHeartbeat{Now: at, Heartbeat: statuslog.Heartbeat{Version: 1, Province: consensustest.Own, Authority: authority, Time: at, Batch: r.own().LastBatches[authority]}}
+	c := &RecordHeartbeat{
+		Now: at,
+		Heartbeat: statuslog.Heartbeat{
+			Version:   1,
+			Province:  consensustest.Own,
+			Authority: authority,
+			Time:      at,
+			Batch:     r.own().LastBatches[authority],
+		},
+	}
 	if i, hasInterval := r.own().List.HeartbeatIndex(authority); hasInterval {
 		c.Heartbeat.Generation = r.own().OwnHeartbeats[i].Generation
 	}
@@ -67,10 +76,13 @@ func TestRefusedHeartbeats(t *testing.T) {
 		change func(*RecordHeartbeat)
 		want   trust.RefusalCode
 	}{
-		"a token alone":      {func(c *RecordHeartbeat) { c.Key = trust.KeyID{} }, trust.UnknownKey},
-		"an unlisted key":    {func(c *RecordHeartbeat) { c.Key[0]++ }, trust.UnknownKey},
-		"another's name":     {func(c *RecordHeartbeat) { c.Heartbeat.Authority = labour }, trust.UnknownKey},
-		"another province":   {func(c *RecordHeartbeat) { c.Heartbeat.Province = consensustest.Foreign }, trust.ForeignProvince},
+		"a token alone":   {func(c *RecordHeartbeat) { c.Key = trust.KeyID{} }, trust.UnknownKey},
+		"an unlisted key": {func(c *RecordHeartbeat) { c.Key[0]++ }, trust.UnknownKey},
+		"another's name":  {func(c *RecordHeartbeat) { c.Heartbeat.Authority = labour }, trust.UnknownKey},
+		"another province": {
+			func(c *RecordHeartbeat) { c.Heartbeat.Province = consensustest.Foreign },
+			trust.ForeignProvince,
+		},
 		"from the future":    {func(c *RecordHeartbeat) { c.Heartbeat.Time += 61 }, trust.FromFuture},
 		"an unlogged batch":  {func(c *RecordHeartbeat) { c.Heartbeat.Batch++ }, Conflict},
 		"another generation": {func(c *RecordHeartbeat) { c.Heartbeat.Generation-- }, Conflict},
@@ -97,8 +109,12 @@ func TestHeartbeatsReachTheHead(t *testing.T) {
 		abroad := *r.own()
 		abroad.OwnHeartbeats = nil
 		got := r.all[0].View().Heartbeat(&abroad, police)
-		if got != r.heartbeat(police) || got.First != later+10 || got.Latest != later+10 || got.Overdue != (at == later+71) {
-			t.Errorf("by the head of %s: %+v, and at home %+v; want the leader's time of the first heartbeat", at, got, r.heartbeat(police))
+		if got != r.heartbeat(police) ||
+			got.First != later+10 ||
+			got.Latest != later+10 ||
+			got.Overdue != (at == later+71) {
+			t.Errorf("by the head of %s: %+v, and at home %+v; want the leader's time of the first heartbeat",
+				at, got, r.heartbeat(police))
 		}
 	}
 }
@@ -129,7 +145,8 @@ func TestHeartbeatsTakeNoRoom(t *testing.T) {
 		r.apply(r.heartbeatCommand(police, later+1+i))
 	}
 	if after := size(); after != before || r.own().Log != log || r.heartbeat(police).Latest != later+500 {
-		t.Errorf("after 500 heartbeats: %d bytes of state, log %+v, %+v; want %d bytes, %+v and the last heartbeat", after, r.own().Log, r.heartbeat(police), before, log)
+		t.Errorf("after 500 heartbeats: %d bytes of state, log %+v, %+v; want %d bytes, %+v and the last heartbeat",
+			after, r.own().Log, r.heartbeat(police), before, log)
 	}
 }
 
@@ -182,8 +199,11 @@ func TestLostChangesEndTheGeneration(t *testing.T) {
 			c.happen(r)
 			r.checkReload()
 			reply := r.try(replay)
-			if (reply.Code == Conflict) != c.labour || r.heartbeat(labour).Overdue != c.labour || r.heartbeat(police).Overdue != c.police {
-				t.Errorf("replay: %+v; police %+v, want overdue %t; labour %+v, want overdue %t", reply, r.heartbeat(police), c.police, r.heartbeat(labour), c.labour)
+			if (reply.Code == Conflict) != c.labour ||
+				r.heartbeat(labour).Overdue != c.labour ||
+				r.heartbeat(police).Overdue != c.police {
+				t.Errorf("replay: %+v; police %+v, want overdue %t; labour %+v, want overdue %t",
+					reply, r.heartbeat(police), c.police, r.heartbeat(labour), c.labour)
 			}
 			r.apply(r.heartbeatCommand(labour, later+2))
 			if r.heartbeat(labour).Overdue {
@@ -210,7 +230,12 @@ func TestClosedKeySignsNoHeartbeat(t *testing.T) {
 func TestOnlyAProgramsProposalHoldsSignsBack(t *testing.T) {
 	r := withIntervals(t)
 	propose := func(by Officer, at trust.Time) (reject func()) {
-		c := &OpenProposal{Now: at, Authority: labour, Officer: by, Events: []statuslog.Event{consensustest.Revoked(by.Name)}}
+		c := &OpenProposal{
+			Now:       at,
+			Authority: labour,
+			Officer:   by,
+			Events:    []statuslog.Event{consensustest.Revoked(by.Name)},
+		}
 		r.apply(c)
 		return func() {
 			r.apply(&DecideProposal{Now: at, Authority: labour, Officer: by, ID: c.ID(), Status: ProposalRejected})

@@ -73,7 +73,12 @@ func PriorResultOf(r store.Reader, p *registry.Province, authority, key string) 
 	return priorResult(r, logStore{p.Code}, p.NotCounting, authority, key)
 }
 
-func priorResult(r store.Reader, db logStore, notCounting registry.Uncounted, authority, key string) (*PriorResult, error) {
+func priorResult(
+	r store.Reader,
+	db logStore,
+	notCounting registry.Uncounted,
+	authority, key string,
+) (*PriorResult, error) {
 	var u use
 	found, err := loadOptional(r, store.UsedKey(keyDigest(authority, key)), &u)
 	if err != nil || !found {
@@ -149,7 +154,8 @@ func checkParts(b *store.Batch, l *statusLog, s *statuslog.SignedBatch, parts []
 		}
 	}
 	if total != uint64(len(s.Events)) {
-		return trust.Refuse(trust.Malformed, "the requests have %d events together, want the batch's %d", total, len(s.Events))
+		return trust.Refuse(trust.Malformed, "the requests have %d events together, want the batch's %d",
+			total, len(s.Events))
 	}
 	return nil
 }
@@ -172,7 +178,13 @@ func (k keyRetention) record(b *store.Batch, s *statuslog.SignedBatch, parts []P
 	for _, part := range parts {
 		if part.Key != "" {
 			d := keyDigest(s.Authority, part.Key)
-			b.Set(store.UsedKey(d), encode(use{Serial: q.Next, Content: part.Content, Batch: s.Digest, First: first, Count: part.Count}))
+			b.Set(store.UsedKey(d), encode(use{
+				Serial:  q.Next,
+				Content: part.Content,
+				Batch:   s.Digest,
+				First:   first,
+				Count:   part.Count,
+			}))
 			added.Keys = append(added.Keys, d)
 		}
 		first += part.Count

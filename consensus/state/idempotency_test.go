@@ -66,12 +66,15 @@ func TestKeysAreBounded(t *testing.T) {
 		write("A", 1) // key-2 to key-13
 	}
 	if used("A", "key-3") || !used("A", "key-4") || rows('k') != 12 || rows('o') != 13 {
-		t.Errorf("of 12 keys of A the second is kept: %v, the third: %v; %d and %d rows; want the last ten, 12 and 13 rows",
-			used("A", "key-3"), used("A", "key-4"), rows('k'), rows('o'))
+		t.Errorf(
+			"of 12 keys of A the second is kept: %v, the third: %v; %d and %d rows; want the last ten, 12 and 13 rows",
+			used("A", "key-3"), used("A", "key-4"), rows('k'), rows('o'),
+		)
 	}
 	write("A", 8) // key-14 to key-21
 	if used("A", "key-11") || !used("A", "key-12") || rows('k') != 12 {
-		t.Errorf("key 11 is kept: %v, key 12: %v, %d rows; want the last ten of A and two of B", used("A", "key-11"), used("A", "key-12"), rows('k'))
+		t.Errorf("key 11 is kept: %v, key 12: %v, %d rows; want the last ten of A and two of B",
+			used("A", "key-11"), used("A", "key-12"), rows('k'))
 	}
 	write("A", 11) // one batch above the limit
 	if rows('k') != 2 {

@@ -31,7 +31,12 @@ func TestKeptLogs(t *testing.T) {
 }
 
 func applyKept(t *testing.T, l *consensustest.KeptLog) {
-	s, err := store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Cluster: trust.Digest{1}, Logger: slog.New(slog.DiscardHandler)})
+	s, err := store.Open(store.Config{
+		FS:      vfs.NewMem(),
+		Dir:     "state",
+		Cluster: trust.Digest{1},
+		Logger:  slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,8 +18,10 @@ import (
 func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 	const large = 4 // leaves with the maximum number of events
 	for name, c := range map[string]struct {
-		accepts bool       // true: a head causes the drop; false: it is requested
-		issued  trust.Time // seconds between the staged leaves and the head, which pins the first of them; at 0 it pins another leaf
+		// true: a head causes the drop; false: it is requested
+		accepts bool
+		// seconds between the staged leaves and the head, which pins the first of them; at 0 it pins another leaf
+		issued trust.Time
 	}{
 		"asked for":         {},
 		"of another log":    {accepts: true},
@@ -40,7 +42,13 @@ func TestStagedLeavesAreDroppedInParts(t *testing.T) {
 			}
 			most := 0 // bytes written for the largest leaf
 			for i, leaf := range p.Leaves {
-				r.apply(&StageLeaves{Now: later, Province: p.Code, List: doc.Digest, From: uint64(i), Leaves: [][]byte{leaf}})
+				r.apply(&StageLeaves{
+					Now:      later,
+					Province: p.Code,
+					List:     doc.Digest,
+					From:     uint64(i),
+					Leaves:   [][]byte{leaf},
+				})
 				most = max(most, r.last)
 			}
 			var command any = &StageLeaves{Now: later, Province: p.Code, List: doc.Digest}

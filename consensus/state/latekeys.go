@@ -44,7 +44,12 @@ func (l Log) StagedVerifiable(v store.Reader, c *statuslog.Counter, to uint64, b
 	return l.db.verifiable(v, c, l.Tree.Size(), to, bad)
 }
 
-func (db logStore) verifiable(v store.Reader, c *statuslog.Counter, from, to uint64, bad *BadLeaves) (indexes []uint64, err error) {
+func (db logStore) verifiable(
+	v store.Reader,
+	c *statuslog.Counter,
+	from, to uint64,
+	bad *BadLeaves,
+) (indexes []uint64, err error) {
 	err = db.eachMetadata(v, from, to, func(index uint64, k *leafMetadata) error {
 		good, err := bad.verify(v, db.code, k, c)
 		if good {
@@ -116,7 +121,8 @@ func (m *Machine) markLeaves(b *store.Batch, c *MarkLeaves) error {
 // checkIndexes rejects more than MaxVerifiedLeaves indexes, and indexes beyond the log.
 func checkIndexes(indexes []uint64, size uint64) error {
 	if len(indexes) > MaxVerifiedLeaves {
-		return trust.Refuse(trust.Malformed, "%d leaves verified with one command, want at most %d", len(indexes), MaxVerifiedLeaves)
+		return trust.Refuse(trust.Malformed, "%d leaves verified with one command, want at most %d",
+			len(indexes), MaxVerifiedLeaves)
 	}
 	for _, index := range indexes {
 		if index >= size {

@@ -74,14 +74,19 @@ func (t *leafCount) under(list trust.Digest) bool {
 // Counted is the serialized leaf count of a log under a trust list. The leader computes it for a new list, so that apply need not scan the
 // log.
 type Counted struct {
-	_     struct{} `cbor:",toarray"`
-	Size  uint64   // number of leaves covered
-	Root  trust.Digest
-	Last  []lastNumber // in the order of the authorities
-	Whys  []string     // the reasons that occur in Not
-	Not   []byte       // per leaf that does not count, a uvarint: 16 × distance from the previous such leaf + index in Whys
-	Sum   Digest       // of these leaves, for the digest of decisions
-	Count uint64       // number of these leaves
+	_    struct{} `cbor:",toarray"`
+	Size uint64   // number of leaves covered
+	Root trust.Digest
+	// in the order of the authorities
+	Last []lastNumber
+	// the reasons that occur in Not
+	Whys []string
+	// per leaf that does not count, a uvarint: 16 × distance from the previous such leaf + index in Whys
+	Not []byte
+	// of these leaves, for the digest of decisions
+	Sum Digest
+	// number of these leaves
+	Count uint64
 }
 
 // lastNumber is the number of an authority's last counting batch.
@@ -199,7 +204,12 @@ func (l *statusLog) restoreCount(r store.Reader, c *Counted) error {
 	if err != nil {
 		return err
 	}
-	l.leafCount = leafCount{facts: l.leafCount.facts, notCounting: not, sum: c.Sum, last: make(map[string]uint64, len(c.Last))}
+	l.leafCount = leafCount{
+		facts:       l.leafCount.facts,
+		notCounting: not,
+		sum:         c.Sum,
+		last:        make(map[string]uint64, len(c.Last)),
+	}
 	for _, n := range c.Last {
 		l.leafCount.last[n.Authority] = n.Number
 	}

@@ -16,7 +16,8 @@ func (m *Machine) publishList(b *store.Batch, c *PublishList) error {
 		return err
 	}
 	if d.Epoch != p.entry.Epoch {
-		return trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want %d", d.Province, d.Epoch, p.entry.Epoch)
+		return trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want %d",
+			d.Province, d.Epoch, p.entry.Epoch)
 	}
 	if p.list != nil && p.list.Digest == d.Digest {
 		p.replaceEnvelope(b, c.Raw, c.New, m.national.list.Roots)

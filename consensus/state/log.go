@@ -81,7 +81,13 @@ func (l *statusLog) putLeaves(b *store.Batch, leaves []newLeaf, unverified []uin
 }
 
 // append adds a batch at a position after the last leaf. The leaf is recorded at notBefore, or at the time of the last leaf if that is later.
-func (l *statusLog) append(b *store.Batch, s *statuslog.SignedBatch, position uint64, notBefore trust.Time, verified bool) (Receipt, error) {
+func (l *statusLog) append(
+	b *store.Batch,
+	s *statuslog.SignedBatch,
+	position uint64,
+	notBefore trust.Time,
+	verified bool,
+) (Receipt, error) {
 	leaf := statuslog.Leaf{Position: position, Recorded: max(notBefore, l.end.Recorded), Signed: s.Raw}
 	index := l.tree.Size()
 	raw := leaf.Marshal()

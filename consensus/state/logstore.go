@@ -175,7 +175,8 @@ func (s logStore) checkSame(r store.Reader, from uint64, raws [][]byte) error {
 			return err
 		}
 		if !bytes.Equal(held, raw) {
-			return trust.Refuse(trust.RootMismatch, "leaf %d of %s is not the one that is staged", from+uint64(i), s.code)
+			return trust.Refuse(trust.RootMismatch, "leaf %d of %s is not the one that is staged",
+				from+uint64(i), s.code)
 		}
 	}
 	return nil
@@ -183,8 +184,15 @@ func (s logStore) checkSame(r store.Reader, from uint64, raws [][]byte) error {
 
 // EachLeafMeta calls f with the metadata of each leaf of p's log at the indexes [from, to), and with whether its signature was verified,
 // until f returns an error. It reads no leaf.
-func EachLeafMeta(r store.Reader, p *registry.Province, from, to uint64, f func(index uint64, m statuslog.LeafMeta, verified bool) error) error {
-	return logStore{p.Code}.eachMetadata(r, from, to, func(index uint64, k *leafMetadata) error { return f(index, k.meta(), k.Verified) })
+func EachLeafMeta(
+	r store.Reader,
+	p *registry.Province,
+	from, to uint64,
+	f func(index uint64, m statuslog.LeafMeta, verified bool) error,
+) error {
+	return logStore{p.Code}.eachMetadata(r, from, to, func(index uint64, k *leafMetadata) error {
+		return f(index, k.meta(), k.Verified)
+	})
 }
 
 // LeafAt returns the leaf with a position in p's log, and its index. The leaf is nil if the log has no such position.

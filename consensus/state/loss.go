@@ -72,7 +72,15 @@ func (m *Machine) ownView() *registry.Province {
 // reportLoss stores the report of the recovery that ends now. An earlier report that nobody has read widens its period.
 func (m *Machine) reportLoss(b *store.Batch, mirrors []string) {
 	u := m.recovery.status
-	l := registry.Loss{Why: u.Why, Since: u.Since, Finished: m.newest, From: u.From, To: extentOf(m.ownView()), Without: u.Without, Mirrors: mirrors}
+	l := registry.Loss{
+		Why:      u.Why,
+		Since:    u.Since,
+		Finished: m.newest,
+		From:     u.From,
+		To:       extentOf(m.ownView()),
+		Without:  u.Without,
+		Mirrors:  mirrors,
+	}
 	l.UnpublishedSince = cmp.Or(l.To.Issued, l.Since)
 	if old := m.recovery.loss; old != nil && old.Acknowledged.IsZero() {
 		l.Since = min(l.Since, old.Since)

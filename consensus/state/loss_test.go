@@ -45,7 +45,11 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 		for i, s := range p.stores {
 			b := s.NewBatch()
 			b.Set(store.TokenKey(sm3.Sum(nil)), encode(1))
-			err := cmp.Or(storeProposal(b, proposal, trust.Digest{}), MarkRecovering(b, &registry.View{}, since, "restored", true), b.Commit())
+			err := cmp.Or(
+				storeProposal(b, proposal, trust.Digest{}),
+				MarkRecovering(b, &registry.View{}, since, "restored", true),
+				b.Commit(),
+			)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -64,10 +68,24 @@ func TestRecoveryVoidsAndReports(t *testing.T) {
 	p.apply(&AcceptNational{Now: start, Pin: basis.National, Raws: w.Raws()})
 	recoverAt(start-100, start+10)
 
-	want(&DecideProposal{Now: start + 11, Authority: "A", Officer: Officer{Name: "wang"}, ID: proposal.ID(), Status: ProposalApproved}, Conflict)
+	want(&DecideProposal{
+		Now:       start + 11,
+		Authority: "A",
+		Officer:   Officer{Name: "wang"},
+		ID:        proposal.ID(),
+		Status:    ProposalApproved,
+	}, Conflict)
 	for space := SpentCodes; space < noteSpaces; space++ {
-		want(&ClaimNote{Now: start + 11, Key: NoteKey{Space: space, Expires: start + 10 + NoteLifetime}, Value: []byte{1}}, Conflict)
-		want(&ClaimNote{Now: start + 11, Key: NoteKey{Space: space, Expires: start + 11 + NoteLifetime}, Value: []byte{1}}, "")
+		want(&ClaimNote{
+			Now:   start + 11,
+			Key:   NoteKey{Space: space, Expires: start + 10 + NoteLifetime},
+			Value: []byte{1},
+		}, Conflict)
+		want(&ClaimNote{
+			Now:   start + 11,
+			Key:   NoteKey{Space: space, Expires: start + 11 + NoteLifetime},
+			Value: []byte{1},
+		}, "")
 	}
 	v := trusttest.Must(p.stores[0].View())
 	defer v.Close()

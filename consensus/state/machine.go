@@ -215,7 +215,11 @@ func (m *Machine) member(code trust.Province) (*province, error) {
 func (m *Machine) local(code trust.Province) (*province, error) {
 	p, err := m.member(code)
 	if err == nil && !p.local {
-		err = trust.Refuse(trust.ForeignProvince, "the heads of %s are signed by its own cluster, this is the one of %s", code, m.own)
+		err = trust.Refuse(
+			trust.ForeignProvince,
+			"the heads of %s are signed by its own cluster, this is the one of %s",
+			code, m.own,
+		)
 	}
 	return p, err
 }
@@ -233,7 +237,9 @@ func (m *Machine) foreign(code trust.Province) (*province, error) {
 func (m *Machine) addProvince(code trust.Province) *province {
 	p := newProvince(code)
 	p.local = code == m.own
-	at, _ := slices.BinarySearchFunc(m.order, code, func(p *province, code trust.Province) int { return cmp.Compare(p.code, code) })
+	at, _ := slices.BinarySearchFunc(m.order, code, func(p *province, code trust.Province) int {
+		return cmp.Compare(p.code, code)
+	})
 	m.provinces[code] = p
 	m.order = slices.Insert(m.order, at, p)
 	return p

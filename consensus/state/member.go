@@ -145,7 +145,11 @@ func (r roster) enroll(c *Enroll) error {
 	for _, other := range all {
 		switch {
 		case other.ID == c.Member.ID:
-			return trust.Refuse(trust.MemberExists, "%s is the id of a node that is or was in the cluster; a node that lost its data must join under a new id", other.ID)
+			return trust.Refuse(
+				trust.MemberExists,
+				"%s is the id of a node that is or was in the cluster; a node that lost its data must join under a new id",
+				other.ID,
+			)
 		case !other.Removed && other.clashes(c.Member):
 			return trust.Refuse(trust.MemberExists, "peer or address are those of %s", other.ID)
 		}

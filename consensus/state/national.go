@@ -104,7 +104,8 @@ func (m *Machine) acceptNational(b *store.Batch, c *AcceptNational) error {
 	}
 	for _, p := range m.order {
 		p.setEntry(last)
-		if l := lists[p.code]; l != nil && (p.list != nil || p.entry.InCompromisedEpoch()) { // else a rollback dropped it
+		// else a rollback dropped it
+		if l := lists[p.code]; l != nil && (p.list != nil || p.entry.InCompromisedEpoch()) {
 			p.list = l
 			l.putFacts(b)
 		}
@@ -128,7 +129,12 @@ func checkNational(last, d *national.Document, c *AcceptNational) error {
 }
 
 // listsUnder returns the trust lists that n affects, with their new findings. It returns errStale if the findings for one are missing.
-func listsUnder(r store.Reader, provinces []*province, n *national.Document, found []NewFindings) (map[trust.Province]*storedList, error) {
+func listsUnder(
+	r store.Reader,
+	provinces []*province,
+	n *national.Document,
+	found []NewFindings,
+) (map[trust.Province]*storedList, error) {
 	changed := map[trust.Province]*storedList{}
 	for _, p := range provinces {
 		code := p.code
@@ -188,7 +194,13 @@ func (m *Machine) startEpoch(b *store.Batch, p *province, entry *national.Provin
 	p.epoch = entry.Epoch
 	p.heartbeats.lost = true
 	if u := m.recovery.status; u != nil && p.local && u.Stuck {
-		m.recovery.set(b, registry.Recovering{Since: u.Since, Why: u.Why, NoOtherProvince: u.NoOtherProvince, Without: u.Without, From: u.From})
+		m.recovery.set(b, registry.Recovering{
+			Since:           u.Since,
+			Why:             u.Why,
+			NoOtherProvince: u.NoOtherProvince,
+			Without:         u.Without,
+			From:            u.From,
+		})
 	}
 	if err := dropUnaccepted(b, p); err != nil {
 		return err

@@ -64,8 +64,13 @@ type CountNotes struct {
 }
 
 func claimNote(m *Machine, b *store.Batch, c *ClaimNote) error {
-	if c.Key.Space == Counters || c.Key.Space >= noteSpaces || c.Key.Expires > m.newest+maxNoteLifetime || len(c.Value) == 0 || len(c.Value) > MaxNoteBytes {
-		return trust.Refuse(trust.Malformed, "a note needs a known space, a lifetime of at most %d s and 1 to %d bytes", maxNoteLifetime, MaxNoteBytes)
+	if c.Key.Space == Counters ||
+		c.Key.Space >= noteSpaces ||
+		c.Key.Expires > m.newest+maxNoteLifetime ||
+		len(c.Value) == 0 ||
+		len(c.Value) > MaxNoteBytes {
+		return trust.Refuse(trust.Malformed, "a note needs a known space, a lifetime of at most %d s and 1 to %d bytes",
+			maxNoteLifetime, MaxNoteBytes)
 	}
 	held, err := Note(b, c.Key)
 	if err != nil {
@@ -81,7 +86,8 @@ func claimNote(m *Machine, b *store.Batch, c *ClaimNote) error {
 func countNotes(m *Machine, b *store.Batch, c *CountNotes) error {
 	for i, key := range c.Keys {
 		if i == maxCounters || key.Space != Counters || key.Expires < 0 || key.Expires > m.newest+maxNoteLifetime {
-			return trust.Refuse(trust.Malformed, "want at most %d counters with a lifetime of at most %d s", maxCounters, maxNoteLifetime)
+			return trust.Refuse(trust.Malformed, "want at most %d counters with a lifetime of at most %d s",
+				maxCounters, maxNoteLifetime)
 		}
 	}
 	for _, key := range c.Keys {

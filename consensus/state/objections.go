@@ -48,7 +48,8 @@ func putObjection(_ *Machine, b *store.Batch, c *PutObjection) error {
 	case err != nil:
 		return err
 	case !o.From.Valid() || o.Filer == "" || len(o.Filer) > 64 || len(o.Value) > MaxObjectionBytes:
-		return trust.Refuse(trust.Malformed, "an objection needs a province, a filer and at most %d bytes", MaxObjectionBytes)
+		return trust.Refuse(trust.Malformed, "an objection needs a province, a filer and at most %d bytes",
+			MaxObjectionBytes)
 	case bytes.Equal(held.Value, o.Value):
 		return nil
 	case o.Revision != held.Revision+1, held.Revision > 0 && (o.From != held.From || o.Filer != held.Filer):
@@ -77,7 +78,8 @@ func countObjection(b *store.Batch, c *PutObjection, change int) error {
 			return err
 		}
 		if counts[i] += change; change > 0 && counts[i] > limit {
-			return trust.Refuse(QuotaUsed, "the filer or its province has %d stored objections; see objections.quota", limit)
+			return trust.Refuse(QuotaUsed, "the filer or its province has %d stored objections; see objections.quota",
+				limit)
 		}
 	}
 	for i, key := range keys {

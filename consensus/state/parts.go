@@ -29,7 +29,13 @@ var errPart = errors.New("a part of a leaf is malformed")
 func partsOf(s *statuslog.SignedBatch) int { return (len(s.Events) + partEvents - 1) / partEvents }
 
 // StoreLeaf calls put with the keys and values of a leaf, in key order. raw is the encoded leaf and s its batch. put must copy them.
-func StoreLeaf(p trust.Province, leaf statuslog.Leaf, raw []byte, s *statuslog.SignedBatch, put func(key, value []byte)) {
+func StoreLeaf(
+	p trust.Province,
+	leaf statuslog.Leaf,
+	raw []byte,
+	s *statuslog.SignedBatch,
+	put func(key, value []byte),
+) {
 	shift := len(raw) - len(s.Raw) // a leaf ends with its batch
 	v := make([]byte, 0, min(len(raw)+128, 2048))
 	for n, done := 0, 0; n < partsOf(s); n++ {
@@ -101,7 +107,12 @@ func (p *part) entry(ref statuslog.EventRef) (statuslog.Entry, error) {
 
 // readEvent returns the event that a key points to, unless hidden reports its position. The event may have another subject or authority
 // than the one that was looked up. A key without its event is an error, never an absent event.
-func readEvent(r store.Reader, code trust.Province, key []byte, hidden func(position uint64) bool) (e statuslog.Entry, ok bool, err error) {
+func readEvent(
+	r store.Reader,
+	code trust.Province,
+	key []byte,
+	hidden func(position uint64) bool,
+) (e statuslog.Entry, ok bool, err error) {
 	position, index, err := store.EventPosition(key)
 	if err != nil || hidden(position) {
 		return e, false, err
@@ -171,18 +182,23 @@ func EachLeaf(r store.Reader, code trust.Province, from, to uint64, f func(raw [
 		return nil
 	}
 	var first, end uint64 // consecutive positions, which one scan reads
-	err := scan(r, store.LeafMetadataKey(code, from), store.LeafMetadataKey(code, to), func(key []byte, k *leafMetadata) (err error) {
-		if string(key) != string(store.LeafMetadataKey(code, from)) {
-			return fmt.Errorf("the database lacks the metadata of leaf %d of %s", from, code)
-		}
-		from++
-		if k.Position != end || end-first == metadataAhead {
-			err = joinParts(r, code, first, end, f)
-			first = k.Position
-		}
-		end = k.Position + 1
-		return err
-	})
+	err := scan(
+		r,
+		store.LeafMetadataKey(code, from),
+		store.LeafMetadataKey(code, to),
+		func(key []byte, k *leafMetadata) (err error) {
+			if string(key) != string(store.LeafMetadataKey(code, from)) {
+				return fmt.Errorf("the database lacks the metadata of leaf %d of %s", from, code)
+			}
+			from++
+			if k.Position != end || end-first == metadataAhead {
+				err = joinParts(r, code, first, end, f)
+				first = k.Position
+			}
+			end = k.Position + 1
+			return err
+		},
+	)
 	if err != nil {
 		return err
 	}

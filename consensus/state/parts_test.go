@@ -35,7 +35,10 @@ func (r *replicas) revoke(subjects ...trust.Subject) *statuslog.SignedBatch {
 		events[i].Reason = strings.Repeat("r", i%(statuslog.MaxReasonBytes+1))
 		events[i].Effective -= trust.Time(i) // a batch may repeat a subject only with another time
 	}
-	signed := r.world.Provinces[consensustest.Own].Batch(r.all[0].View().Provinces[consensustest.Own].Log.End+1, events...)
+	signed := r.world.Provinces[consensustest.Own].Batch(
+		r.all[0].View().Provinces[consensustest.Own].Log.End+1,
+		events...,
+	)
 	r.apply(&AppendBatches{Now: later, Batches: [][]byte{signed}})
 	return consensustest.Must(statuslog.ReadBatch(signed))
 }
@@ -174,8 +177,12 @@ func TestLongHistoryIsNotRead(t *testing.T) {
 	v, p = r.read()
 	for _, authority := range []string{"", consensustest.Police} {
 		got, err := Events(v, p, authority, statuslog.KindCredential, numbered(1))
-		if err != nil || len(got) != 2 || statuslog.HistoryLength(got) <= statuslog.MaxHistory || !statuslog.Fold(got, later).Final {
-			t.Errorf("Events(%q) = %d events, %v, want an overflow that ends with the revocation", authority, len(got), err)
+		if err != nil ||
+			len(got) != 2 ||
+			statuslog.HistoryLength(got) <= statuslog.MaxHistory ||
+			!statuslog.Fold(got, later).Final {
+			t.Errorf("Events(%q) = %d events, %v, want an overflow that ends with the revocation",
+				authority, len(got), err)
 		}
 	}
 }
@@ -203,9 +210,15 @@ func TestMissingPartIsAnError(t *testing.T) {
 }
 
 func FuzzReadPart(f *testing.F) {
-	signed := consensustest.New().Provinces[consensustest.Own].Batch(1, consensustest.Revoked("a"), consensustest.Revoked("b"))
+	signed := consensustest.New().Provinces[consensustest.Own].Batch(
+		1,
+		consensustest.Revoked("a"),
+		consensustest.Revoked("b"),
+	)
 	leaf := statuslog.Leaf{Recorded: later, Signed: signed}
-	StoreLeaf("", leaf, leaf.Marshal(), consensustest.Must(statuslog.ReadBatch(signed)), func(_, value []byte) { f.Add(value, uint32(1)) })
+	StoreLeaf("", leaf, leaf.Marshal(), consensustest.Must(statuslog.ReadBatch(signed)), func(_, value []byte) {
+		f.Add(value, uint32(1))
+	})
 	f.Fuzz(func(t *testing.T, value []byte, index uint32) {
 		if p, err := readPart(value); err == nil {
 			e, err := p.entry(statuslog.EventRef{Index: index})

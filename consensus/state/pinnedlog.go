@@ -58,7 +58,8 @@ func (m *Machine) recoverMissingLog(b *store.Batch, now trust.Time) error {
 		return nil
 	}
 	p.log.skipUnknown(m.newest)
-	why := fmt.Sprintf("the national list pins %d leaves of %s, and this cluster has lost some of them", p.missingLog().Size, p.code)
+	why := fmt.Sprintf("the national list pins %d leaves of %s, and this cluster has lost some of them",
+		p.missingLog().Size, p.code)
 	return m.recovery.begin(b, registry.Recovering{Since: now, Why: why}, m.ownView())
 }
 

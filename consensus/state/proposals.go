@@ -48,7 +48,8 @@ type Officer struct {
 
 // Is reports whether o and other are one person.
 func (o Officer) Is(other Officer) bool {
-	return o.Name == other.Name || slices.ContainsFunc(o.Person, func(d trust.Digest) bool { return slices.Contains(other.Person, d) })
+	return o.Name == other.Name ||
+		slices.ContainsFunc(o.Person, func(d trust.Digest) bool { return slices.Contains(other.Person, d) })
 }
 
 // A Proposal is a set of status events that needs a second officer's approval. Other provinces never see it.
@@ -68,7 +69,8 @@ type Proposal struct {
 
 // StatusAt returns the status at a time.
 func (p *Proposal) StatusAt(now trust.Time) ProposalStatus {
-	if (p.Status == ProposalPending && now > p.Proposed+pendingLifetime) || (p.Status == ProposalApproved && now > p.Decided+approvedLifetime) {
+	if (p.Status == ProposalPending && now > p.Proposed+pendingLifetime) ||
+		(p.Status == ProposalApproved && now > p.Decided+approvedLifetime) {
 		return ProposalExpired
 	}
 	return p.Status
@@ -128,7 +130,15 @@ func storeProposal(b *store.Batch, c *OpenProposal, history trust.Digest) error 
 	if err != nil {
 		return err
 	}
-	next := Proposal{ID: c.ID(), Status: ProposalPending, Proposer: c.Officer, Proposed: c.Now, Count: uint32(len(c.Events)), First: c.Events[0], History: history}
+	next := Proposal{
+		ID:       c.ID(),
+		Status:   ProposalPending,
+		Proposer: c.Officer,
+		Proposed: c.Now,
+		Count:    uint32(len(c.Events)),
+		First:    c.Events[0],
+		History:  history,
+	}
 	same := slices.IndexFunc(all, func(p Proposal) bool { return p.ID == next.ID })
 	if same >= 0 && (all[same].open(c.Now) || all[same].Status == ProposalRecorded) {
 		return nil

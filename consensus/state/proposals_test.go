@@ -21,10 +21,21 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 	defer s.Close()
 	b := s.NewBatch()
 	proposal := func(n int) *OpenProposal {
-		return &OpenProposal{Now: 1, Authority: "A", Officer: Officer{Name: "li"}, Events: []statuslog.Event{{Subject: trust.Subject{byte(n), byte(n >> 8)}}}}
+		return &OpenProposal{
+			Now:       1,
+			Authority: "A",
+			Officer:   Officer{Name: "li"},
+			Events:    []statuslog.Event{{Subject: trust.Subject{byte(n), byte(n >> 8)}}},
+		}
 	}
 	decide := func(n int, stage ProposalStatus, now trust.Time) error {
-		return decideProposal(nil, b, &DecideProposal{Now: now, Authority: "A", Officer: Officer{Name: "wang"}, ID: proposal(n).ID(), Status: stage})
+		return decideProposal(nil, b, &DecideProposal{
+			Now:       now,
+			Authority: "A",
+			Officer:   Officer{Name: "wang"},
+			ID:        proposal(n).ID(),
+			Status:    stage,
+		})
 	}
 	want := func(what string, err error, code trust.RefusalCode) {
 		t.Helper()
@@ -53,7 +64,9 @@ func TestProposalsExpireAndAreBounded(t *testing.T) {
 // Proposals store events under the names of their Go fields. Renaming a field would drop it from stored proposals.
 func TestProposedEventsKeepTheirEncoding(t *testing.T) {
 	raw := encode(statuslog.Event{Successor: &statuslog.Link{}, Corrects: &statuslog.EventRef{}})
-	for _, name := range strings.Fields("Kind Subject Status Reason SourceCode Effective Expires Predecessor Successor Corrects province subject position index") {
+	for _, name := range strings.Fields(
+		"Kind Subject Status Reason SourceCode Effective Expires Predecessor Successor Corrects province subject position index",
+	) {
 		if !bytes.Contains(raw, encode(name)) {
 			t.Errorf("encode(event) = %q, want the field %s", raw, name)
 		}

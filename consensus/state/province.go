@@ -71,10 +71,12 @@ func newProvince(code trust.Province) *province {
 // fetch its changes after the readmission.
 func (p *province) checkWritable() error {
 	if p.entry.Status == national.Withdrawn {
-		return trust.Refuse(trust.WrongSuccession, "%s is withdrawn, so a change would count in no other province", p.code)
+		return trust.Refuse(trust.WrongSuccession, "%s is withdrawn, so a change would count in no other province",
+			p.code)
 	}
 	if p.entry.InCompromisedEpoch() {
-		return trust.Refuse(trust.NotReady, "epoch %d of %s is compromised; changes count again in its next epoch", p.epoch, p.code)
+		return trust.Refuse(trust.NotReady, "epoch %d of %s is compromised; changes count again in its next epoch",
+			p.epoch, p.code)
 	}
 	return nil
 }

@@ -27,7 +27,13 @@ type snapshot struct {
 }
 
 func newSnapshot(applied *registry.View, v *store.View) *snapshot {
-	m := &snapshot{applied: applied, view: applied, published: applied, store: v, certificates: map[certificate][]statuslog.Entry{}}
+	m := &snapshot{
+		applied:      applied,
+		view:         applied,
+		published:    applied,
+		store:        v,
+		certificates: map[certificate][]statuslog.Entry{},
+	}
 	m.users.Store(1)
 	return m
 }
@@ -92,7 +98,12 @@ func (tx *ReadTx) Log(ctx context.Context, p trust.Province, now trust.Time) (re
 const maxWork = 10 * budget.Second
 
 // Events implements registry.StatusReader. The caller must not modify the entries.
-func (tx *ReadTx) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+func (tx *ReadTx) Events(
+	p trust.Province,
+	authority string,
+	kind statuslog.Kind,
+	s trust.Subject,
+) ([]statuslog.Entry, error) {
 	province := tx.View.Provinces[p]
 	if province == nil {
 		return nil, nil
@@ -109,7 +120,12 @@ func (tx *ReadTx) Events(p trust.Province, authority string, kind statuslog.Kind
 
 // Subjects calls f for each subject of a kind in p's log, with its events in log order, until f returns an error. f must not retain
 // entries. Subjects ascend, starting at from.
-func (tx *ReadTx) Subjects(p trust.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
+func (tx *ReadTx) Subjects(
+	p trust.Province,
+	kind statuslog.Kind,
+	from trust.Subject,
+	f func(s trust.Subject, entries []statuslog.Entry) error,
+) error {
 	province := tx.View.Provinces[p]
 	if province == nil {
 		return nil
@@ -117,7 +133,13 @@ func (tx *ReadTx) Subjects(p trust.Province, kind statuslog.Kind, from trust.Sub
 	return Subjects(tx.Store(), province, kind, from, f)
 }
 
-func (m *snapshot) certificateEvents(v *store.View, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
+func (m *snapshot) certificateEvents(
+	v *store.View,
+	p *registry.Province,
+	authority string,
+	kind statuslog.Kind,
+	subject trust.Subject,
+) ([]statuslog.Entry, error) {
 	c := certificate{province: p.Code, authority: authority, kind: kind, subject: subject}
 	m.mu.RLock()
 	entries, known := m.certificates[c]

@@ -44,7 +44,11 @@ type recoveryRecord struct {
 // runs without the flag. noPeers is the operator's statement that no other province has its data, so that none need be awaited. v shows
 // that database.
 func MarkRecovering(b *store.Batch, v *registry.View, since trust.Time, why string, noPeers bool) error {
-	return new(recovery).begin(b, registry.Recovering{Since: since, Why: why, NoOtherProvince: noPeers}, v.Provinces[v.Own])
+	return new(recovery).begin(
+		b,
+		registry.Recovering{Since: since, Why: why, NoOtherProvince: noPeers},
+		v.Provinces[v.Own],
+	)
 }
 
 // recovery tracks whether the cluster is recovering.
@@ -115,7 +119,11 @@ func (m *Machine) acceptableProvince(code trust.Province) (*province, error) {
 	}
 	p, err := m.member(code)
 	if err == nil && p.local && p.log.tree.Size() != p.headSize() {
-		err = trust.Refuse(trust.NotReady, "the leaves of %s beyond its last head have not been moved out of the log yet", code)
+		err = trust.Refuse(
+			trust.NotReady,
+			"the leaves of %s beyond its last head have not been moved out of the log yet",
+			code,
+		)
 	}
 	return p, err
 }
@@ -131,7 +139,8 @@ func (p *province) checkMinHead(h *head.Document) error {
 		return trust.Refuse(trust.Equivocation, "%s: %s", p.code, why)
 	}
 	if h.Sequence < p.minHead.Sequence {
-		return trust.Refuse(trust.Rollback, "head %d of %s, below %d, which was seen before", h.Sequence, p.code, p.minHead.Sequence)
+		return trust.Refuse(trust.Rollback, "head %d of %s, below %d, which was seen before",
+			h.Sequence, p.code, p.minHead.Sequence)
 	}
 	return nil
 }

@@ -71,7 +71,10 @@ func newReplicas(t *testing.T, n, batches int) *replicas {
 		e.Effective = e.Effective + trust.Time(i%2)
 		r.apply(&AppendBatches{Now: consensustest.Start, Batches: [][]byte{p.Batch(uint64(i+1), e)}})
 	}
-	r.apply(&AppendBatches{Now: consensustest.Start, Batches: [][]byte{p.Batch(uint64(batches+1), consensustest.Revoked("stays"))}})
+	r.apply(&AppendBatches{
+		Now:     consensustest.Start,
+		Batches: [][]byte{p.Batch(uint64(batches+1), consensustest.Revoked("stays"))},
+	})
 	r.issueHead(later)
 	return r
 }
@@ -133,7 +136,8 @@ func (r *replicas) checkEqual(what string) {
 	want := r.all[0].digestOfAll()
 	for i, m := range r.all[1:] {
 		if got := m.digestOfAll(); got != want || m.Digest() != r.all[0].Digest() {
-			r.t.Errorf("%s: the state of replica %d is %s, want %s as on the first", what, i+1, got.Short(), want.Short())
+			r.t.Errorf("%s: the state of replica %d is %s, want %s as on the first",
+				what, i+1, got.Short(), want.Short())
 		}
 		m.reload()
 	}

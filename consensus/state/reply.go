@@ -51,7 +51,8 @@ type NumberError struct {
 
 // Error names both numbers.
 func (e *NumberError) Error() string {
-	return fmt.Sprintf("%s: batch number %d of authority %s, want %d", trust.WrongNumber, e.Got, e.Authority, e.Expected)
+	return fmt.Sprintf("%s: batch number %d of authority %s, want %d",
+		trust.WrongNumber, e.Got, e.Authority, e.Expected)
 }
 
 // Unwrap makes a NumberError a refusal too.

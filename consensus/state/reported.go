@@ -45,7 +45,11 @@ func NewTruncationReport(code trust.Province, events []statuslog.Entry) (*Trunca
 	for i := range events {
 		_, value := truncatedRow(code, &events[i], false)
 		if len(value) > maxReportedRow || !couldBeTruncated(code, value) {
-			return nil, trust.Refuse(trust.Malformed, "truncated event %d is not an adverse event, an end or a link that a log could have had", i)
+			return nil, trust.Refuse(
+				trust.Malformed,
+				"truncated event %d is not an adverse event, an end or a link that a log could have had",
+				i,
+			)
 		}
 		if size += len(value); size > maxReportedRows {
 			return nil, trust.Refuse(trust.TooLarge, "the truncated events have more than %d bytes", maxReportedRows)
@@ -143,7 +147,8 @@ func (tx *ReadTx) TruncatedEvents(p trust.Province, logSize uint64) (events []st
 			}
 		}
 		if events = append(events, e); len(events) > MaxReportedEvents {
-			return trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d", held.Truncated, MaxReportedEvents)
+			return trust.Refuse(trust.TooLarge, "%d truncated events, want at most %d",
+				held.Truncated, MaxReportedEvents)
 		}
 		return nil
 	})

@@ -30,11 +30,15 @@ var (
 
 // A SettingsDocument is the newest document of one signer.
 type SettingsDocument struct {
-	_      struct{}     `cbor:",toarray"`
-	Signer trust.Digest // of the key and the cluster. Each has its own numbers, so a stolen key cannot outbid its successor
-	Number uint64       // 0: no document
-	Digest trust.Digest // of the payload
-	Raw    []byte       // the envelope
+	_ struct{} `cbor:",toarray"`
+	// of the key and the cluster. Each has its own numbers, so a stolen key cannot outbid its successor
+	Signer trust.Digest
+	// 0: no document
+	Number uint64
+	// of the payload
+	Digest trust.Digest
+	// the envelope
+	Raw []byte
 }
 
 // A Removal takes an access entry away, whichever document lists it.
@@ -76,12 +80,16 @@ func putSettings(_ *Machine, b *store.Batch, c *PutSettings) error {
 	malformed := func(r Removal) bool {
 		return r.Entry == "" || max(len(r.Entry), len(r.Name), len(r.By)) > MaxRemovalText
 	}
-	if len(c.Document.Raw) > MaxSettingsBytes || len(c.Removals) > MaxRemovals || slices.ContainsFunc(c.Removals, malformed) {
+	if len(c.Document.Raw) > MaxSettingsBytes ||
+		len(c.Removals) > MaxRemovals ||
+		slices.ContainsFunc(c.Removals, malformed) {
 		return trust.Refuse(trust.Malformed, "the province settings or their removals are too large")
 	}
 	return changeSettings(b, func(s *Settings) {
 		if d := c.Document; d.Number > s.Of(d.Signer).Number {
-			others := slices.DeleteFunc(s.Documents, func(held SettingsDocument) bool { return held.Signer == d.Signer })
+			others := slices.DeleteFunc(s.Documents, func(held SettingsDocument) bool {
+				return held.Signer == d.Signer
+			})
 			s.Documents = append([]SettingsDocument{d}, others[:min(len(others), maxSigners-1)]...)
 		}
 		s.Removals = MergeRemovals(s.Removals, c.Removals)
@@ -113,7 +121,12 @@ func changeSettings(b *store.Batch, change func(*Settings)) error {
 func MergeRemovals(a, b []Removal) []Removal {
 	all := slices.Concat(a, b)
 	slices.SortStableFunc(all, func(x, y Removal) int {
-		return cmp.Or(cmp.Compare(x.At, y.At), strings.Compare(x.Entry, y.Entry), strings.Compare(x.By, y.By), strings.Compare(x.Name, y.Name))
+		return cmp.Or(
+			cmp.Compare(x.At, y.At),
+			strings.Compare(x.Entry, y.Entry),
+			strings.Compare(x.By, y.By),
+			strings.Compare(x.Name, y.Name),
+		)
 	})
 	seen := map[string]bool{}
 	all = slices.DeleteFunc(all, func(r Removal) bool {

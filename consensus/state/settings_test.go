@@ -14,7 +14,12 @@ import (
 )
 
 func TestPutSettings(t *testing.T) {
-	db := consensustest.Must(store.Open(store.Config{FS: vfs.NewMem(), Dir: "state", Cluster: trust.Digest{1}, Logger: slog.New(slog.DiscardHandler)}))
+	db := consensustest.Must(store.Open(store.Config{
+		FS:      vfs.NewMem(),
+		Dir:     "state",
+		Cluster: trust.Digest{1},
+		Logger:  slog.New(slog.DiscardHandler),
+	}))
 	defer db.Close()
 	b := db.NewBatch()
 	defer b.Drop()
@@ -33,7 +38,8 @@ func TestPutSettings(t *testing.T) {
 	}
 	for signer := range byte(2 * maxSigners) {
 		if s := put(2+signer, 1, 3); s.Of(trust.Digest{2 + signer}).Number != 1 || len(s.Documents) > maxSigners {
-			t.Errorf("after a new signer the state has %+v, want its document among at most %d", s.Documents, maxSigners)
+			t.Errorf("after a new signer the state has %+v, want its document among at most %d",
+				s.Documents, maxSigners)
 		}
 	}
 }
@@ -46,6 +52,7 @@ func TestMergeRemovals(t *testing.T) {
 	b := []Removal{{Entry: "new", At: MaxRemovals}, {Entry: "7", At: MaxRemovals}}
 	got := MergeRemovals(a, b)
 	if !slices.Equal(got, append(a[1:], b[0])) || !slices.Equal(got, MergeRemovals(b, a)) {
-		t.Errorf("MergeRemovals() has %d, from %v to %v; want the newest, each entry once, in either order", len(got), got[0], got[len(got)-1])
+		t.Errorf("MergeRemovals() has %d, from %v to %v; want the newest, each entry once, in either order",
+			len(got), got[0], got[len(got)-1])
 	}
 }

@@ -29,7 +29,10 @@ type Source struct {
 
 // NewSource returns an empty source and its Publisher. show derives two views from the applied state: one for this node's verdicts and one for
 // other provinces. It must be fast and must not call the source.
-func NewSource(own trust.Province, show func(applied *registry.View) (own, published *registry.View)) (*Source, *Publisher) {
+func NewSource(
+	own trust.Province,
+	show func(applied *registry.View) (own, published *registry.View),
+) (*Source, *Publisher) {
 	s := &Source{own: own, show: show, changed: make(chan struct{}), ended: make(chan struct{})}
 	return s, &Publisher{s}
 }
@@ -143,7 +146,13 @@ func (s *Source) Leaves(p trust.Province, from, to uint64, maxBytes int) ([][]by
 
 // Subtree returns the subtree of p's log that starts at index·2^level, with its path in the tree of the first size leaves. It lowers
 // the level to fit maxBytes. The result is nil for a size beyond the accepted log.
-func (s *Source) Subtree(p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
+func (s *Source) Subtree(
+	p trust.Province,
+	size uint64,
+	level uint,
+	index uint64,
+	maxBytes int,
+) (*statuslog.Subtree, error) {
 	tx := s.ReadTx()
 	defer tx.Close()
 	v, err := tx.Database()

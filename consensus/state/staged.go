@@ -38,7 +38,8 @@ func (l *statusLog) stage(b *store.Batch, c *StageLeaves, notBefore, until trust
 	}
 	base, end := l.stagedTree()
 	if c.From > base.Size() {
-		return trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d", l.code, c.From, base.Size())
+		return trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d",
+			l.code, c.From, base.Size())
 	}
 	held := min(uint64(len(c.Leaves)), base.Size()-c.From)
 	if err := l.db().checkSame(b, c.From, c.Leaves[:held]); err != nil {
@@ -89,7 +90,8 @@ func (l *statusLog) withinStaged(b *store.Batch, h *head.Document) (*tail, error
 		end = endAfter(last)
 	}
 	if end.Recorded > h.Issued {
-		return nil, trust.Refuse(trust.FromFuture, "leaf %d of %s recorded %s, after its head (%s)", h.Log.Size-1, l.code, end.Recorded, h.Issued)
+		return nil, trust.Refuse(trust.FromFuture, "leaf %d of %s recorded %s, after its head (%s)",
+			h.Log.Size-1, l.code, end.Recorded, h.Issued)
 	}
 	next, err := l.db().leaf(b, h.Log.Size)
 	if err != nil {

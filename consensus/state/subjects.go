@@ -14,7 +14,13 @@ import (
 
 // Subjects calls f for each subject of a kind, in order and starting at from, with its counting and void events in log order. It
 // ignores staged leaves. f must not retain entries. Each event costs a random read; a CredentialScan is faster for a kind that fills the log.
-func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, from trust.Subject, f func(s trust.Subject, entries []statuslog.Entry) error) error {
+func Subjects(
+	v store.Reader,
+	p *registry.Province,
+	kind statuslog.Kind,
+	from trust.Subject,
+	f func(s trust.Subject, entries []statuslog.Entry) error,
+) error {
 	truncated, err := truncatedSubjects(v, p, kind)
 	if err != nil {
 		return err
@@ -50,7 +56,13 @@ func Subjects(v store.Reader, p *registry.Province, kind statuslog.Kind, from tr
 }
 
 // eachGroup calls f with the keys of the events that have the same store.EventGroup.
-func eachGroup(v store.Reader, code trust.Province, kind statuslog.Kind, from trust.Subject, f func(keys [][]byte) error) error {
+func eachGroup(
+	v store.Reader,
+	code trust.Province,
+	kind statuslog.Kind,
+	from trust.Subject,
+	f func(keys [][]byte) error,
+) error {
 	var keys [][]byte
 	lower, upper := store.EventKeys(code, uint8(kind), from)
 	err := v.Scan(lower, upper, func(key, _ []byte) (err error) {
@@ -112,7 +124,12 @@ func NewCredentialScan(p *registry.Province) *CredentialScan {
 // Continue calls f with the counting and void events of each remaining credential, in log order. Before each step it calls pay with the
 // number of sequential and random reads. After an error from pay, it may be called again with a later state that has the same epoch
 // and trust list.
-func (s *CredentialScan) Continue(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
+func (s *CredentialScan) Continue(
+	v store.Reader,
+	p *registry.Province,
+	pay func(sequential, random int) error,
+	f func(entries []statuslog.Entry),
+) error {
 	if s.truncated == nil {
 		subjects, err := truncatedSubjects(v, p, statuslog.KindCredential)
 		if err != nil {
@@ -149,7 +166,12 @@ func (s *CredentialScan) Continue(v store.Reader, p *registry.Province, pay func
 	return nil
 }
 
-func (s *CredentialScan) readLog(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
+func (s *CredentialScan) readLog(
+	v store.Reader,
+	p *registry.Province,
+	pay func(sequential, random int) error,
+	f func(entries []statuslog.Entry),
+) error {
 	if !s.keysRead {
 		if err := s.readKeys(v, p, pay, f); err != nil {
 			return err
@@ -183,7 +205,12 @@ func (s *CredentialScan) readLog(v store.Reader, p *registry.Province, pay func(
 	return err
 }
 
-func (s *CredentialScan) readKeys(v store.Reader, p *registry.Province, pay func(sequential, random int) error, f func(entries []statuslog.Entry)) error {
+func (s *CredentialScan) readKeys(
+	v store.Reader,
+	p *registry.Province,
+	pay func(sequential, random int) error,
+	f func(entries []statuslog.Entry),
+) error {
 	return eachGroup(v, p.Code, statuslog.KindCredential, s.group, func(keys [][]byte) error {
 		s.group = store.EventGroup(keys[0])
 		if len(keys) == 1 {

@@ -40,7 +40,8 @@ func (s logStore) nodes(r store.Reader) statuslog.Nodes {
 				return nil
 			})
 			if err == nil && tree.Size() != 1<<level {
-				err = fmt.Errorf("the database has %d leaves of %s from %d on, want %d", tree.Size(), s.code, index<<level, 1<<level)
+				err = fmt.Errorf("the database has %d leaves of %s from %d on, want %d",
+					tree.Size(), s.code, index<<level, 1<<level)
 			}
 			return tree.Root(), err
 		}
@@ -62,7 +63,14 @@ func (s logStore) tree(r store.Reader, size uint64) (*statuslog.Tree, error) {
 
 // readSubtree returns the subtree at (level, index) with its path in the tree of the first size leaves, which must be stored. It lowers the
 // level, down to a single leaf, to fit size and maxBytes. The result is nil if the subtree starts beyond size.
-func readSubtree(v store.Reader, p trust.Province, size uint64, level uint, index uint64, maxBytes int) (*statuslog.Subtree, error) {
+func readSubtree(
+	v store.Reader,
+	p trust.Province,
+	size uint64,
+	level uint,
+	index uint64,
+	maxBytes int,
+) (*statuslog.Subtree, error) {
 	if level > statuslog.MaxLevel || index >= (size+1<<level-1)>>level {
 		return nil, nil
 	}

@@ -58,11 +58,16 @@ type checks []func(m *Machine, r store.Reader, body any) error
 type effect[C any] func(*Machine, *store.Batch, *C) error
 
 func define[C any](kind Kind, checks checks, apply effect[C]) definition {
-	return definition{kind, reflect.TypeFor[*C](), checks, func(m *Machine, b *store.Batch, body any) error { return apply(m, b, body.(*C)) }}
+	return definition{kind, reflect.TypeFor[*C](), checks, func(m *Machine, b *store.Batch, body any) error {
+		return apply(m, b, body.(*C))
+	}}
 }
 
 // onProvince applies a command to the province in its Province field, if find accepts that province.
-func onProvince[C any](find func(*Machine, trust.Province) (*province, error), apply func(*province, *store.Batch, *C) error) effect[C] {
+func onProvince[C any](
+	find func(*Machine, trust.Province) (*province, error),
+	apply func(*province, *store.Batch, *C) error,
+) effect[C] {
 	return func(m *Machine, b *store.Batch, c *C) error {
 		p, err := find(m, field[trust.Province](c, "Province"))
 		if err != nil {

@@ -78,7 +78,13 @@ func truncatedRow(code trust.Province, e *statuslog.Entry, settled bool) (key, v
 }
 
 // truncatedAbout returns an authority's rows about a subject that are not marked as settled. An empty authority selects all.
-func truncatedAbout(r store.Reader, code trust.Province, authority string, kind statuslog.Kind, subject trust.Subject) (entries []statuslog.Entry, err error) {
+func truncatedAbout(
+	r store.Reader,
+	code trust.Province,
+	authority string,
+	kind statuslog.Kind,
+	subject trust.Subject,
+) (entries []statuslog.Entry, err error) {
 	lower, upper := store.TruncatedKeys(code, uint8(kind), subject, authority)
 	err = scan(r, lower, upper, func(_ []byte, c *truncatedEvent) error {
 		if !c.Settled {
@@ -120,7 +126,8 @@ func keepTruncated(b *store.Batch, l *statusLog, from uint64) (err error) {
 		if err != nil {
 			return err
 		}
-		counts := l.leafCount.facts != nil && !l.leafCount.notCounting.Has(leaf.Position) // after a compromise, no later lift counts
+		// after a compromise, no later lift counts
+		counts := l.leafCount.facts != nil && !l.leafCount.notCounting.Has(leaf.Position)
 		for _, e := range signed.Entries(leaf.Position, leaf.Recorded) {
 			h := history{e.Authority, e.Kind, e.Subject, counts}
 			if n := lengths[h]; n > statuslog.MaxHistory || (n == statuslog.MaxHistory && !e.Adverse()) {
@@ -177,7 +184,14 @@ func markSettled(b *store.Batch, code trust.Province, e *statuslog.Entry) error 
 
 // withTruncated adds an authority's truncated events about a subject to its entries from the log, unless the log has them again. An empty authority
 // selects all. The result is in log order.
-func withTruncated(r store.Reader, p *registry.Province, authority string, kind statuslog.Kind, subject trust.Subject, logged []statuslog.Entry) ([]statuslog.Entry, error) {
+func withTruncated(
+	r store.Reader,
+	p *registry.Province,
+	authority string,
+	kind statuslog.Kind,
+	subject trust.Subject,
+	logged []statuslog.Entry,
+) ([]statuslog.Entry, error) {
 	if p.Truncated == 0 {
 		return logged, nil
 	}
@@ -196,7 +210,11 @@ func withTruncated(r store.Reader, p *registry.Province, authority string, kind 
 }
 
 // truncatedSubjects returns the subjects of a kind that have truncated events, in order.
-func truncatedSubjects(r store.Reader, p *registry.Province, kind statuslog.Kind) (subjects []trust.Subject, err error) {
+func truncatedSubjects(
+	r store.Reader,
+	p *registry.Province,
+	kind statuslog.Kind,
+) (subjects []trust.Subject, err error) {
 	err = EachTruncated(r, p, 0, func(e *statuslog.Entry) error {
 		if e.Kind == kind {
 			subjects = append(subjects, e.Subject)

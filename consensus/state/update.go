@@ -40,7 +40,8 @@ func (m *Machine) acceptUpdate(b *store.Batch, c *AcceptUpdate) error {
 		return err
 	}
 	if p.evidence != nil {
-		return trust.Refuse(trust.Equivocation, "%s contradicted itself in epoch %d; a new epoch is needed: %s", p.code, p.epoch, p.evidence.Why)
+		return trust.Refuse(trust.Equivocation, "%s contradicted itself in epoch %d; a new epoch is needed: %s",
+			p.code, p.epoch, p.evidence.Why)
 	}
 	if p.head != nil && p.head.Digest == h.Digest {
 		return nil
@@ -76,7 +77,13 @@ func (m *Machine) acceptUpdate(b *store.Batch, c *AcceptUpdate) error {
 }
 
 // applyUpdate puts a checked update in force.
-func (p *province) applyUpdate(b *store.Batch, c *AcceptUpdate, h *head.Document, tail *tail, roots []*certs.Certificate) error {
+func (p *province) applyUpdate(
+	b *store.Batch,
+	c *AcceptUpdate,
+	h *head.Document,
+	tail *tail,
+	roots []*certs.Certificate,
+) error {
 	if err := p.log.setVerified(b, c.Verified); err != nil {
 		return err
 	}
@@ -108,15 +115,20 @@ func (p *province) pinnedList(attached *list.Summary, h *head.Document) (*list.S
 	d := cmp.Or(attached, held)
 	switch {
 	case d == nil:
-		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d, which is not stored", p.code, h.TrustList.Number)
+		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d, which is not stored",
+			p.code, h.TrustList.Number)
 	case attached == nil && d.Digest != h.TrustList.Digest:
-		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), the stored one is %d", p.code, h.TrustList.Number, h.TrustList.Digest.Short(), d.Number)
+		return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), the stored one is %d",
+			p.code, h.TrustList.Number, h.TrustList.Digest.Short(), d.Number)
 	case d.Province != p.code || d.Epoch != h.Epoch: // also of a stored list, which a new reader would have to refuse
-		return nil, trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want of %s in %d", d.Province, d.Epoch, p.code, h.Epoch)
+		return nil, trust.Refuse(trust.WrongEpoch, "trust list of %s in epoch %d, want of %s in %d",
+			d.Province, d.Epoch, p.code, h.Epoch)
 	case d.Digest != h.TrustList.Digest:
-		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", p.code, d.Digest.Short(), h.TrustList.Digest.Short())
+		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
+			p.code, d.Digest.Short(), h.TrustList.Digest.Short())
 	case d.Number != h.TrustList.Number:
-		return nil, trust.Refuse(trust.DigestMismatch, "trust list %s of %s is version %d, the head says %d", d.Digest.Short(), p.code, d.Number, h.TrustList.Number)
+		return nil, trust.Refuse(trust.DigestMismatch, "trust list %s of %s is version %d, the head says %d",
+			d.Digest.Short(), p.code, d.Number, h.TrustList.Number)
 	}
 	return d, d.CheckFollows(held)
 }
@@ -134,14 +146,22 @@ type tail struct {
 // pinnedLeaves checks that the stored leaves, the staged ones and those of c lead to the root in h, and returns the extension. Staged
 // leaves were stored in advance, possibly for another head, and no accepted root covers them yet. They are dropped if they do not fit,
 // because otherwise they would block every later head.
-func (l *statusLog) pinnedLeaves(b *store.Batch, c *AcceptUpdate, h *head.Document, notBefore trust.Time) (*tail, error) {
+func (l *statusLog) pinnedLeaves(
+	b *store.Batch,
+	c *AcceptUpdate,
+	h *head.Document,
+	notBefore trust.Time,
+) (*tail, error) {
 	base, end := l.stagedTree()
 	if l.staged != nil && h.Log.Size < l.staged.Size() {
 		if t, err := l.withinStaged(b, h); t != nil || err != nil {
 			return t, err
 		}
 	}
-	if l.staged != nil && (h.Log.Size < l.staged.Size() || (h.Log.Size == base.Size() && base.Root() != h.Log.Root) || end.Recorded > h.Issued) {
+	if l.staged != nil &&
+		(h.Log.Size < l.staged.Size() ||
+			(h.Log.Size == base.Size() && base.Root() != h.Log.Root) ||
+			end.Recorded > h.Issued) {
 		// The staged leaves belong to a different log.
 		if done, err := l.dropStaged(b); err != nil || !done {
 			return nil, cmp.Or(err, errStale)
@@ -150,7 +170,8 @@ func (l *statusLog) pinnedLeaves(b *store.Batch, c *AcceptUpdate, h *head.Docume
 		end = l.end
 	}
 	if c.From > base.Size() {
-		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d", l.code, c.From, base.Size())
+		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d",
+			l.code, c.From, base.Size())
 	}
 	raws := c.Leaves[min(uint64(len(c.Leaves)), base.Size()-c.From):]
 	leaves, end, err := l.readLeaves(raws, base.Size(), end, notBefore, h.Issued)
@@ -170,7 +191,12 @@ func (l *statusLog) pinnedLeaves(b *store.Batch, c *AcceptUpdate, h *head.Docume
 
 // readLeaves parses the leaves from index from on, which follow end. Positions must rise but may have gaps. Times must not fall and
 // must be between notBefore and until.
-func (l *statusLog) readLeaves(raws [][]byte, from uint64, end logEnd, notBefore, until trust.Time) ([]newLeaf, logEnd, error) {
+func (l *statusLog) readLeaves(
+	raws [][]byte,
+	from uint64,
+	end logEnd,
+	notBefore, until trust.Time,
+) ([]newLeaf, logEnd, error) {
 	last := end
 	end.Recorded = max(end.Recorded, notBefore)
 	var leaves []newLeaf
@@ -182,11 +208,14 @@ func (l *statusLog) readLeaves(raws [][]byte, from uint64, end logEnd, notBefore
 		index := from + uint64(i)
 		switch {
 		case leaf.Position < end.Position:
-			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s says position %d, want at least %d", index, l.code, leaf.Position, end.Position)
+			return nil, end, trust.Refuse(trust.Malformed, "leaf %d of %s says position %d, want at least %d",
+				index, l.code, leaf.Position, end.Position)
 		case leaf.Recorded < end.Recorded:
-			return nil, end, trust.Refuse(trust.Rollback, "leaf %d of %s recorded %s, want not before %s", index, l.code, leaf.Recorded, end.Recorded)
+			return nil, end, trust.Refuse(trust.Rollback, "leaf %d of %s recorded %s, want not before %s",
+				index, l.code, leaf.Recorded, end.Recorded)
 		case leaf.Recorded > until:
-			return nil, end, trust.Refuse(trust.FromFuture, "leaf %d of %s recorded %s, after its head (%s)", index, l.code, leaf.Recorded, until)
+			return nil, end, trust.Refuse(trust.FromFuture, "leaf %d of %s recorded %s, after its head (%s)",
+				index, l.code, leaf.Recorded, until)
 		}
 		end = endAfter(leaf)
 		last = end

@@ -73,6 +73,8 @@ func (p *province) view(before *registry.Province) *registry.Province {
 	q.Shrunk = p.shrunk
 	q.KeyDropped = p.keyDropped
 	q.HeadEntry = p.headEntry
-	q.BelowMinHead = p.minHead != nil && p.minHead.Epoch == p.epoch && (p.head == nil || p.head.Epoch != p.epoch || p.head.Sequence < p.minHead.Sequence)
+	q.BelowMinHead = p.minHead != nil &&
+		p.minHead.Epoch == p.epoch &&
+		(p.head == nil || p.head.Epoch != p.epoch || p.head.Sequence < p.minHead.Sequence)
 	return &q
 }

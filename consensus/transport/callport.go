@@ -110,7 +110,12 @@ func (p *CallPort) Call(ctx context.Context, to, kind string, request []byte) ([
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout+time.Duration(len(request)/minBandwidth)*time.Second)
 	defer cancel()
-	q, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+hex.EncodeToString([]byte(to))+"/"+kind, bytes.NewReader(request))
+	q, err := http.NewRequestWithContext(
+		ctx,
+		http.MethodPost,
+		"http://"+hex.EncodeToString([]byte(to))+"/"+kind,
+		bytes.NewReader(request),
+	)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrNotReached, err)
 	}
@@ -234,7 +239,8 @@ func (p *CallPort) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 }
 
 func (p *CallPort) serve(control *http.ResponseController, q *http.Request, caller *callerConn) ([]byte, error) {
-	if err := control.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil { // also bounds draining the body after a refusal
+	// also bounds draining the body after a refusal
+	if err := control.SetReadDeadline(time.Now().Add(StepTimeout)); err != nil {
 		return nil, err
 	}
 	if q.ContentLength < 0 || q.ContentLength > MaxRequest {

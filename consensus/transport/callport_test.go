@@ -127,7 +127,8 @@ func TestCallEndsWithItsCaller(t *testing.T) {
 		}
 		start = time.Now()
 		if _, err := c.say(t.Context(), "wait"); err == nil || time.Since(start) != callTimeout {
-			t.Errorf("say() without a deadline = %v after %s, want an error after %s", err, time.Since(start), callTimeout)
+			t.Errorf("say() without a deadline = %v after %s, want an error after %s",
+				err, time.Since(start), callTimeout)
 		}
 		<-ended
 	})

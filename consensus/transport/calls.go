@@ -90,11 +90,13 @@ func (t *Table) Serve(ctx context.Context, from, kind string, request []byte) ([
 		return nil, trust.Refuse(trust.Malformed, "there is no call %.100q", kind)
 	}
 	if len(request) > MaxRequest {
-		return nil, trust.Refuse(trust.TooLarge, "a call %q of %d bytes, want at most %d", kind, len(request), MaxRequest)
+		return nil, trust.Refuse(trust.TooLarge, "a call %q of %d bytes, want at most %d",
+			kind, len(request), MaxRequest)
 	}
 	response, err := handle(ctx, from, request)
 	if err == nil && len(response) > maxResponse {
-		return nil, fmt.Errorf("the response to a call %q has %d bytes, want at most %d", kind, len(response), maxResponse)
+		return nil, fmt.Errorf("the response to a call %q has %d bytes, want at most %d",
+			kind, len(response), maxResponse)
 	}
 	return response, err
 }

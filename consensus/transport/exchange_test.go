@@ -28,7 +28,10 @@ func TestExchange(t *testing.T) {
 			}
 			err := exchange(q, func(p *raft.AppendEntriesRequest) (bool, error) {
 				end := last + uint64(len(p.Entries))
-				if p.PrevLogEntry != last || p.PrevLogTerm != 2*last || p.LeaderCommitIndex != end || (end > last && p.Entries[0].Index != last+1) {
+				if p.PrevLogEntry != last ||
+					p.PrevLogTerm != 2*last ||
+					p.LeaderCommitIndex != end ||
+					(end > last && p.Entries[0].Index != last+1) {
 					t.Errorf("%s: the part after %d = %+v", name, last, p)
 				}
 				last = end
@@ -36,7 +39,8 @@ func TestExchange(t *testing.T) {
 				return last <= c.accepted, nil
 			})
 			if err != nil || last != c.want || uint64(len(q.Entries)) != c.want {
-				t.Errorf("exchange(%s) sent %d and reported %d entries, %v, want %d", name, last, len(q.Entries), err, c.want)
+				t.Errorf("exchange(%s) sent %d and reported %d entries, %v, want %d",
+					name, last, len(q.Entries), err, c.want)
 			}
 		})
 	}

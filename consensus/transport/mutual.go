@@ -113,8 +113,10 @@ func (m *mutual) server(raw net.Conn, check func(id string) error) SecureConn {
 		return m.channel.Secure(raw, true, m.inProvince(check))
 	}
 	return tls.Server(raw, &tls.Config{
-		MinVersion:         tls.VersionTLS13,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return m.settings(x509.ExtKeyUsageClientAuth, check) },
+		MinVersion: tls.VersionTLS13,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			return m.settings(x509.ExtKeyUsageClientAuth, check)
+		},
 	})
 }
 
@@ -122,7 +124,8 @@ func (m *mutual) server(raw net.Conn, check func(id string) error) SecureConn {
 func (m *mutual) inProvince(check func(id string) error) func(trust.Province, string) error {
 	return func(p trust.Province, id string) error {
 		if p != m.own {
-			return fmt.Errorf("%w: its certificate is for %.100q, want %s", ErrWrongPeer, NodeURI(p, id), NodeURI(m.own, "…"))
+			return fmt.Errorf("%w: its certificate is for %.100q, want %s",
+				ErrWrongPeer, NodeURI(p, id), NodeURI(m.own, "…"))
 		}
 		return check(id)
 	}
@@ -159,7 +162,11 @@ func (m *mutual) verify(chain []*x509.Certificate, roots *x509.CertPool, usage x
 	for _, c := range chain[1:] {
 		between.AddCert(c)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{usage}})
+	_, err := chain[0].Verify(x509.VerifyOptions{
+		Roots:         roots,
+		Intermediates: between,
+		KeyUsages:     []x509.ExtKeyUsage{usage},
+	})
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrWrongPeer, err)
 	}

@@ -79,14 +79,40 @@ func TestMutualRefuses(t *testing.T) {
 			s.TrustOnly(ca)
 			return s
 		}(), "unknown authority"},
-		{"an expired certificate", ca.Issue(NodeURI(own, "n2"), func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }), "expired"},
-		{"a certificate that is not yet good", ca.Issue(NodeURI(own, "n2"), func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Minute) }), "not yet valid"},
+		{
+			"an expired certificate",
+			ca.Issue(NodeURI(own, "n2"), func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }),
+			"expired",
+		},
+		{
+			"a certificate that is not yet good",
+			ca.Issue(NodeURI(own, "n2"), func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Minute) }),
+			"not yet valid",
+		},
 		{"the certificate of no member", ca.Issue(NodeURI(own, "n7"), nil), "n7"},
-		{"another province's certificate", ca.Issue(NodeURI(own, "n2"), named(NodeURI(foreign, "n2"))), string(foreign)},
+		{
+			"another province's certificate",
+			ca.Issue(NodeURI(own, "n2"), named(NodeURI(foreign, "n2"))),
+			string(foreign),
+		},
 		{"a certificate without a name", ca.Issue(NodeURI(own, "n2"), named()), "0 names"},
-		{"a certificate with two names", ca.Issue(NodeURI(own, "n2"), named(NodeURI(own, "n2"), NodeURI(own, "n1"))), "2 names"},
-		{"a certificate with a name of another kind", ca.Issue(NodeURI(own, "n2"), named(&url.URL{Scheme: "https", Host: string(own), Path: "/n2"})), "https"},
-		{"a certificate for another use", ca.Issue(NodeURI(own, "n2"), func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageEmailProtection} }), "incompatible key usage"},
+		{
+			"a certificate with two names",
+			ca.Issue(NodeURI(own, "n2"), named(NodeURI(own, "n2"), NodeURI(own, "n1"))),
+			"2 names",
+		},
+		{
+			"a certificate with a name of another kind",
+			ca.Issue(NodeURI(own, "n2"), named(&url.URL{Scheme: "https", Host: string(own), Path: "/n2"})),
+			"https",
+		},
+		{
+			"a certificate for another use",
+			ca.Issue(NodeURI(own, "n2"), func(c *x509.Certificate) {
+				c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageEmailProtection}
+			}),
+			"incompatible key usage",
+		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var members []raft.Server
@@ -189,11 +215,17 @@ func TestMutualRefusesPlainClients(t *testing.T) {
 	members = []raft.Server{{ID: "n1", Address: raft.ServerAddress(n1.Listener.Addr().String())}}
 	address := n1.Listener.Addr().String()
 	for name, dial := range map[string]func() (net.Conn, error){
-		"plain TCP":      func() (net.Conn, error) { return net.Dial("tcp", address) },
-		"no certificate": func() (net.Conn, error) { return tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true}) },
+		"plain TCP": func() (net.Conn, error) { return net.Dial("tcp", address) },
+		"no certificate": func() (net.Conn, error) {
+			return tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})
+		},
 		"TLS 1.2": func() (net.Conn, error) {
 			own, _, _ := n1.credentials.Current()
-			return tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12, Certificates: []tls.Certificate{*own}})
+			return tls.Dial("tcp", address, &tls.Config{
+				InsecureSkipVerify: true,
+				MaxVersion:         tls.VersionTLS12,
+				Certificates:       []tls.Certificate{*own},
+			})
 		},
 	} {
 		done := make(chan error, 1)

@@ -36,7 +36,12 @@ const (
 )
 
 // AppendEntries implements raft.Transport. It may shorten q; Raft continues after the last entry that remains.
-func (t Traffic) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, a *raft.AppendEntriesResponse) error {
+func (t Traffic) AppendEntries(
+	id raft.ServerID,
+	to raft.ServerAddress,
+	q *raft.AppendEntriesRequest,
+	a *raft.AppendEntriesResponse,
+) error {
 	return exchange(q, func(part *raft.AppendEntriesRequest) (bool, error) {
 		err := t.NetworkTransport.AppendEntries(id, to, part, a)
 		return a.Success, err
@@ -53,7 +58,11 @@ func exchange(q *raft.AppendEntriesRequest, send func(*raft.AppendEntriesRequest
 		sent += len(part.Entries)
 		part.LeaderCommitIndex = min(q.LeaderCommitIndex, q.PrevLogEntry+uint64(sent))
 		accepted, err := send(&part)
-		if err != nil || !accepted || sent == len(q.Entries) || len(q.Entries) < lagEntries || time.Since(start) >= lagBurst {
+		if err != nil ||
+			!accepted ||
+			sent == len(q.Entries) ||
+			len(q.Entries) < lagEntries ||
+			time.Since(start) >= lagBurst {
 			q.Entries = q.Entries[:sent]
 			return err
 		}

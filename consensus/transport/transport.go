@@ -106,7 +106,11 @@ type Port struct {
 func Listen(c Config) (*Port, error) {
 	l, err := OrTCP(c.Network).Listen(c.Bind)
 	if err != nil {
-		return nil, fmt.Errorf("listening for the cluster on %s (set cluster.listen if the announced address does not belong to this machine): %w", c.Bind, err)
+		return nil, fmt.Errorf(
+			"listening for the cluster on %s (set cluster.listen if the announced address does not belong to this machine): %w",
+			c.Bind,
+			err,
+		)
 	}
 	if c.Credentials == nil && c.Channel == nil {
 		return Over(plain{Listener: l, network: c.Network, advertise: c.Advertise}), nil

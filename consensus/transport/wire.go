@@ -16,7 +16,11 @@ const (
 
 var (
 	encoder, _ = cbor.CoreDetEncOptions().EncMode()
-	decoder, _ = cbor.DecOptions{IndefLength: cbor.IndefLengthForbidden, TagsMd: cbor.TagsForbidden, MaxNestedLevels: 8}.DecMode()
+	decoder, _ = cbor.DecOptions{
+		IndefLength:     cbor.IndefLengthForbidden,
+		TagsMd:          cbor.TagsForbidden,
+		MaxNestedLevels: 8,
+	}.DecMode()
 )
 
 // Marshal encodes v. Structs should be encoded as arrays.

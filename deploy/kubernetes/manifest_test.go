@@ -97,7 +97,11 @@ func TestKubernetes(t *testing.T) {
 	passphrases := []secret{passphrase(t, "hutong-passphrase", ""), passphrase(t, "hutong-passphrase-pudong", "pudong")}
 	for _, s := range secrets.Items {
 		for name, content := range s.Data {
-			for _, p := range [][]byte{passphrases[0].Data["passphrase"], passphrases[1].Data["passphrase"], []byte(os.Getenv("HUTONG_PASSPHRASE"))} {
+			for _, p := range [][]byte{
+				passphrases[0].Data["passphrase"],
+				passphrases[1].Data["passphrase"],
+				[]byte(os.Getenv("HUTONG_PASSPHRASE")),
+			} {
 				if bytes.Contains(content, bytes.TrimSpace(p)) {
 					t.Errorf("%s in the Secret %s has a passphrase", name, s.Metadata.Name)
 				}
@@ -113,7 +117,12 @@ func TestKubernetes(t *testing.T) {
 		for _, d := range slices.Concat(documents, mirrorDocuments, []string{string(raw.Items[0])}) {
 			must(t, validate(d))
 		}
-		for from, to := range map[string]string{"fsGroup:": "fsgroup:", "replicas: 3": "replicas: three", ", mountPath: /var/lib/hutong": "", "apps/v1": "apps/v2"} {
+		for from, to := range map[string]string{
+			"fsGroup:":                     "fsgroup:",
+			"replicas: 3":                  "replicas: three",
+			", mountPath: /var/lib/hutong": "",
+			"apps/v1":                      "apps/v2",
+		} {
 			if validate(strings.Replace(documents[0], from, to, 1)) == nil {
 				t.Errorf("the schemas accept %q in place of %q", to, from)
 			}
@@ -142,16 +151,23 @@ func TestKubernetes(t *testing.T) {
 		decode(t, string(trusttest.Must(os.ReadFile(deploy+"/compose/compose.yaml"))), &compose)
 		want := compose.Services["shanghai-1"]
 		got := set.Spec.Template.Spec.Containers[0]
-		if strings.Replace(strings.Join(got.Args, " "), "/$(POD)", "", 1) != strings.Join(want.Command, " ") || !reflect.DeepEqual(got.ReadinessProbe.Exec.Command, want.Healthcheck.Test[1:]) {
+		if strings.Replace(strings.Join(got.Args, " "), "/$(POD)", "", 1) != strings.Join(want.Command, " ") ||
+			!reflect.DeepEqual(got.ReadinessProbe.Exec.Command, want.Healthcheck.Test[1:]) {
 			t.Errorf("the pod runs %+v, Compose runs %+v", got, want)
 		}
 	})
-	t.Run("pods", func(t *testing.T) { testPods(t, set, slices.Concat(secrets.Items, passphrases), deploy+"/Dockerfile") })
+	t.Run("pods", func(t *testing.T) {
+		testPods(t, set, slices.Concat(secrets.Items, passphrases), deploy+"/Dockerfile")
+	})
 }
 
 // passphrase returns a Secret with the passphrase of a mirror, or else of the nodes.
 func passphrase(t *testing.T, name, mirror string) secret {
-	s := secret{Data: map[string][]byte{"passphrase": []byte(hutong(t, "province pack --dir shanghai --show-passphrase "+mirror) + "\n")}}
+	s := secret{
+		Data: map[string][]byte{
+			"passphrase": []byte(hutong(t, "province pack --dir shanghai --show-passphrase "+mirror) + "\n"),
+		},
+	}
 	s.Metadata.Name = name
 	return s
 }
@@ -181,7 +197,10 @@ func schemas(t *testing.T) func(document string) error {
 		if group == "v1" {
 			group = "core.v1"
 		}
-		root := jsonschema.Schema{Definitions: api.Definitions, Ref: "#/definitions/io.k8s.api." + group + "." + o["kind"].(string)}
+		root := jsonschema.Schema{
+			Definitions: api.Definitions,
+			Ref:         "#/definitions/io.k8s.api." + group + "." + o["kind"].(string),
+		}
 		resolved, err := root.Resolve(nil)
 		if err != nil {
 			return err

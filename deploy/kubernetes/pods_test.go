@@ -65,8 +65,11 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	t.Cleanup(func() { run(t, "docker", "network", "rm", id) })
 
 	start := func(pod string) (ip string) {
-		args := []string{"run", "-d", "--name", id + pod, "--network", id, "--network-alias", pod + "." + set.Spec.ServiceName,
-			"--network-alias", hosts[slices.Index(pods, pod)]}
+		args := []string{
+			"run", "-d", "--name", id + pod, "--network", id,
+			"--network-alias", pod + "." + set.Spec.ServiceName,
+			"--network-alias", hosts[slices.Index(pods, pod)],
+		}
 		args = append(append(args, spec.flags(t, pod, secrets)...), id)
 		for _, arg := range container.Args {
 			args = append(args, strings.ReplaceAll(arg, "$(POD)", pod))
@@ -86,7 +89,10 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 		passes(container.StartupProbe, pod) // the first pod is alone and not ready, and must not be killed for that
 		passes(container.LivenessProbe, pod)
 	}
-	out := run(t, "docker", "exec", id+pods[0], "/hutong", "node", "run", "--config", "/etc/hutong/hutong-0/node.yaml", "--check", "-o", "json")
+	out := run(
+		t, "docker", "exec", id+pods[0], "/hutong", "node", "run", "--config", "/etc/hutong/hutong-0/node.yaml",
+		"--check", "-o", "json",
+	)
 	if strings.Contains(out, "warnings") {
 		t.Errorf("the check of a pod's files = %s, want no passphrase beside the keys", out)
 	}
@@ -98,8 +104,11 @@ func testPods(t *testing.T, set workload, secrets []secret, dockerfile string) {
 	}
 	passes(container.ReadinessProbe, pods...)
 	// The operator's machine knows only the addresses of the Services.
-	eventually(t, "docker", "run", "--rm", "--network", id, "--user", "0", "-e", "HUTONG_PASSPHRASE", "-v", trusttest.Must(filepath.Abs("shanghai"))+":/keys",
-		"-w", "/keys", id, "province", "publish", "--yes")
+	eventually(
+		t, "docker", "run", "--rm", "--network", id, "--user", "0", "-e", "HUTONG_PASSPHRASE",
+		"-v", trusttest.Must(filepath.Abs("shanghai"))+":/keys", "-w", "/keys", id, "province", "publish",
+		"--yes",
+	)
 	testMirror(t, id, secrets)
 }
 
@@ -111,7 +120,16 @@ func testMirror(t *testing.T, id string, secrets []secret) {
 	name := id + "mirror"
 	container := spec.Containers[0]
 	t.Cleanup(func() { remove(t, name) })
-	run(t, "docker", slices.Concat([]string{"run", "-d", "--name", name, "--network", id}, spec.flags(t, "mirror", secrets), []string{id}, container.Args)...)
+	run(
+		t,
+		"docker",
+		slices.Concat(
+			[]string{"run", "-d", "--name", name, "--network", id},
+			spec.flags(t, "mirror", secrets),
+			[]string{id},
+			container.Args,
+		)...,
+	)
 	for _, p := range []probe{container.LivenessProbe, container.ReadinessProbe} {
 		eventually(t, "docker", append([]string{"exec", name}, p.Exec.Command...)...)
 	}
@@ -119,7 +137,10 @@ func testMirror(t *testing.T, id string, secrets []secret) {
 
 // flags returns the flags of `docker run` that give a container the pod's user and volumes, and no privilege.
 func (s podSpec) flags(t *testing.T, pod string, secrets []secret) []string {
-	all := []string{"--read-only", "--cap-drop", "ALL", "--user", fmt.Sprint(s.SecurityContext.RunAsUser, ":", s.SecurityContext.RunAsGroup)}
+	all := []string{
+		"--read-only", "--cap-drop", "ALL",
+		"--user", fmt.Sprint(s.SecurityContext.RunAsUser, ":", s.SecurityContext.RunAsGroup),
+	}
 	for _, m := range s.Containers[0].VolumeMounts {
 		all = append(all, "-v", s.volume(t, pod, m.Name, secrets)+":"+m.MountPath)
 	}
@@ -145,10 +166,19 @@ func (s podSpec) volume(t *testing.T, pod, name string, secrets []secret) string
 			continue
 		}
 		must(t, errors.Join(os.RemoveAll(dir), os.MkdirAll(filepath.Join(dir, "..data"), 0o755)))
-		for file, content := range secrets[slices.IndexFunc(secrets, func(s secret) bool { return s.Metadata.Name == v.Secret.SecretName })].Data {
+		for file, content := range secrets[slices.IndexFunc(secrets, func(s secret) bool {
+			return s.Metadata.Name == v.Secret.SecretName
+		})].Data {
 			path := filepath.Join(dir, "..data", file)
 			must(t, os.Symlink("..data/"+file, filepath.Join(dir, file)))
-			must(t, errors.Join(os.WriteFile(path, content, 0o600), os.Chown(path, 0, group), os.Chmod(path, v.Secret.DefaultMode|0o440)))
+			must(
+				t,
+				errors.Join(
+					os.WriteFile(path, content, 0o600),
+					os.Chown(path, 0, group),
+					os.Chmod(path, v.Secret.DefaultMode|0o440),
+				),
+			)
 		}
 	}
 	return dir

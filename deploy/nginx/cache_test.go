@@ -36,14 +36,20 @@ func TestMirrorsShareTheCache(t *testing.T) {
 	nginx := startNginx(t, f, "/hutong")
 	var all []*nodetest.Node
 	for i := range mirrors {
-		m := trusttest.Must(f.StartMirror(fmt.Sprint("mirror-", i), func(m *nodetest.Node) { m.Config.Mirror.CA = nginx.Certificate }, nginx.URL))
+		m := trusttest.Must(f.StartMirror(fmt.Sprint("mirror-", i), func(m *nodetest.Node) {
+			m.Config.Mirror.CA = nginx.Certificate
+		}, nginx.URL))
 		t.Cleanup(func() { _ = m.Stop() })
 		check(nodetest.WaitReady(ctx, m))
 		all = append(all, m)
 	}
 	for range 3 {
 		code, handle := police.Issue()
-		trusttest.Must(f.Nodes()[0].Client.PushBatch(ctx, police.Token, police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))))
+		trusttest.Must(f.Nodes()[0].Client.PushBatch(
+			ctx,
+			police.Token,
+			police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
+		))
 		for _, m := range all {
 			check(nodetest.Until(ctx, m.Name+" knows the revocation", func() (bool, error) {
 				v, err := m.Client.Verify(ctx, verdict.Request{Credential: code})

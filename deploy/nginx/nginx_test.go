@@ -241,11 +241,17 @@ func TestBehindNginx(t *testing.T) {
 	const lines = 30_000
 	batch := strings.Repeat(code+"\n", lines)
 	t.Run("batch in one request", func(t *testing.T) {
-		resp := trusttest.Must(root.from(workstation).Post(root.URL+"/v1/verify/batch", api.LinesType, io.MultiReader(strings.NewReader(batch))))
+		resp := trusttest.Must(root.from(workstation).Post(
+			root.URL+"/v1/verify/batch",
+			api.LinesType,
+			io.MultiReader(strings.NewReader(batch)),
+		))
 		wantValid(t, resp.Body, lines)
 	})
 	t.Run("batch of the command line", func(t *testing.T) {
-		cmd := exec.Command(tier.Program(t), "verify", "--batch", "-", "--node", below.URL, "--cacert", below.Certificate)
+		cmd := exec.Command(
+			tier.Program(t), "verify", "--batch", "-", "--node", below.URL, "--cacert", below.Certificate,
+		)
 		cmd.Stdin = strings.NewReader(batch)
 		cmd.Env = append(os.Environ(), "HUTONG_LANG=en")
 		out, err := cmd.CombinedOutput()
@@ -255,7 +261,11 @@ func TestBehindNginx(t *testing.T) {
 	})
 	t.Run("a request that is too large harms nobody else", func(t *testing.T) {
 		for range f.Nodes() {
-			resp, err := root.from(otherWorkstation).Post(root.URL+"/v1/verify/batch", api.LinesType, bytes.NewReader(make([]byte, 17<<20)))
+			resp, err := root.from(otherWorkstation).Post(
+				root.URL+"/v1/verify/batch",
+				api.LinesType,
+				bytes.NewReader(make([]byte, 17<<20)),
+			)
 			if err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK {
 				t.Error("17 MiB were accepted")
 			}

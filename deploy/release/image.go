@@ -31,8 +31,14 @@ func (b build) image(w io.Writer) error {
 	}
 	var layer bytes.Buffer
 	err = b.archive(&layer, []entry{
-		{"hutong", 0o755, 0, program}, {"var/", 0o755, 0, nil}, {"var/lib/", 0o755, 0, nil}, {"var/lib/hutong/", 0o700, imageUser, nil},
-		{"usr/", 0o755, 0, nil}, {"usr/share/", 0o755, 0, nil}, {"usr/share/doc/", 0o755, 0, nil}, {"usr/share/doc/hutong/", 0o755, 0, nil},
+		{"hutong", 0o755, 0, program},
+		{"var/", 0o755, 0, nil},
+		{"var/lib/", 0o755, 0, nil},
+		{"var/lib/hutong/", 0o700, imageUser, nil},
+		{"usr/", 0o755, 0, nil},
+		{"usr/share/", 0o755, 0, nil},
+		{"usr/share/doc/", 0o755, 0, nil},
+		{"usr/share/doc/hutong/", 0o755, 0, nil},
 		{noticesPath[1:], 0o644, 0, b.notices()},
 	})
 	if err != nil {
@@ -43,25 +49,47 @@ func (b build) image(w io.Writer) error {
 		"os":           "linux",
 		"architecture": b.arch,
 		"created":      b.time,
-		"config":       object{"User": fmt.Sprintf("%d:%[1]d", imageUser), "Entrypoint": []string{"/hutong"}, "Cmd": []string{"help"}},
-		"rootfs":       object{"type": "layers", "diff_ids": []string{fmt.Sprintf("sha256:%x", sha256.Sum256(layer.Bytes()))}},
+		"config": object{
+			"User":       fmt.Sprintf("%d:%[1]d", imageUser),
+			"Entrypoint": []string{"/hutong"},
+			"Cmd":        []string{"help"},
+		},
+		"rootfs": object{
+			"type":     "layers",
+			"diff_ids": []string{fmt.Sprintf("sha256:%x", sha256.Sum256(layer.Bytes()))},
+		},
 	})
 	if err != nil {
 		return err
 	}
-	manifest, err := json.Marshal([]object{{"Config": "config.json", "RepoTags": []string{"hutong:" + b.version}, "Layers": []string{"layer.tar"}}})
+	manifest, err := json.Marshal([]object{{
+		"Config":   "config.json",
+		"RepoTags": []string{"hutong:" + b.version},
+		"Layers":   []string{"layer.tar"},
+	}})
 	if err != nil {
 		return err
 	}
 	compressed := gzip.NewWriter(w)
-	err = b.archive(compressed, []entry{{"manifest.json", 0o644, 0, manifest}, {"config.json", 0o644, 0, config}, {"layer.tar", 0o644, 0, layer.Bytes()}})
+	err = b.archive(compressed, []entry{
+		{"manifest.json", 0o644, 0, manifest},
+		{"config.json", 0o644, 0, config},
+		{"layer.tar", 0o644, 0, layer.Bytes()},
+	})
 	return errors.Join(err, compressed.Close())
 }
 
 func (b build) archive(w io.Writer, entries []entry) error {
 	archive := tar.NewWriter(w)
 	for _, e := range entries {
-		header := &tar.Header{Name: e.name, Mode: e.mode, Uid: e.owner, Gid: e.owner, Size: int64(len(e.data)), ModTime: b.time}
+		header := &tar.Header{
+			Name:    e.name,
+			Mode:    e.mode,
+			Uid:     e.owner,
+			Gid:     e.owner,
+			Size:    int64(len(e.data)),
+			ModTime: b.time,
+		}
 		if err := archive.WriteHeader(header); err != nil {
 			return err
 		}

@@ -58,8 +58,11 @@ func (b build) inventory() ([]*part, error) {
 		packages = append(packages, linked...)
 	}
 	program := packages[len(packages)-1].Module // a program is listed after its imports
-	parts, err := group(packages,
-		newPart(program.Path, "v"+b.version, "", program.Dir), newPart(standardLibrary, strings.TrimPrefix(goVersion, "go"), "", goroot))
+	parts, err := group(
+		packages,
+		newPart(program.Path, "v"+b.version, "", program.Dir),
+		newPart(standardLibrary, strings.TrimPrefix(goVersion, "go"), "", goroot),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +70,14 @@ func (b build) inventory() ([]*part, error) {
 }
 
 func newPart(path, version, sum, dir string) *part {
-	return &part{path: path, version: version, sum: sum, dir: dir, packages: map[string]bool{}, imports: map[string]bool{}}
+	return &part{
+		path:     path,
+		version:  version,
+		sum:      sum,
+		dir:      dir,
+		packages: map[string]bool{},
+		imports:  map[string]bool{},
+	}
 }
 
 // group assigns each package to its part. A package must come after those that it imports.
@@ -96,7 +106,9 @@ func group(packages []goPackage, own, standard *part) ([]*part, error) {
 			}
 		}
 	}
-	return append([]*part{own}, slices.SortedFunc(maps.Values(others), func(a, b *part) int { return cmp.Compare(a.path, b.path) })...), nil
+	return append([]*part{own}, slices.SortedFunc(maps.Values(others), func(a, b *part) int {
+		return cmp.Compare(a.path, b.path)
+	})...), nil
 }
 
 // linkedPackages returns the packages of a binary. The linker records only modules, so it asks the go command with the recorded
@@ -130,7 +142,8 @@ func linkedPackages(binary, goVersion string) ([]goPackage, error) {
 	}
 	for _, path := range slices.AppendSeq(slices.Collect(maps.Keys(recorded)), maps.Keys(listed)) {
 		if recorded[path] != listed[path] {
-			return nil, fmt.Errorf("the binary has version %q of %s, and the source tree %q", recorded[path], path, listed[path])
+			return nil, fmt.Errorf("the binary has version %q of %s, and the source tree %q",
+				recorded[path], path, listed[path])
 		}
 	}
 	return packages, nil

@@ -36,8 +36,10 @@ var (
 
 // terms are the conditions under which a part may be distributed.
 type terms struct {
-	licences []string          // SPDX expressions that all apply, sorted; each is an identifier, or several joined by OR
-	texts    map[string]string // the licence and notice files, by their path in the part
+	// SPDX expressions that all apply, sorted; each is an identifier, or several joined by OR
+	licences []string
+	// the licence and notice files, by their path in the part
+	texts map[string]string
 }
 
 // conjunction returns the SPDX expression which says that all licences apply.
@@ -70,7 +72,9 @@ func readTerms(source fs.FS, module string, packages []string) (terms, error) {
 	if err != nil {
 		return terms{}, err
 	}
-	if !slices.ContainsFunc(names, func(name string) bool { return path.Dir(name) == "." && licenceName.MatchString(name) }) {
+	if !slices.ContainsFunc(names, func(name string) bool {
+		return path.Dir(name) == "." && licenceName.MatchString(name)
+	}) {
 		return terms{}, errors.New("its root has no licence file")
 	}
 	t := terms{texts: map[string]string{}}
@@ -124,7 +128,9 @@ func termFiles(source fs.FS, module string, packages []string) ([]string, error)
 			return nil, err
 		}
 		for _, e := range entries {
-			if name := e.Name(); !e.IsDir() && path.Ext(name) != ".go" && (licenceName.MatchString(name) || noticeName.MatchString(name)) {
+			if name := e.Name(); !e.IsDir() &&
+				path.Ext(name) != ".go" &&
+				(licenceName.MatchString(name) || noticeName.MatchString(name)) {
 				names[path.Join(dir, name)] = true
 			}
 		}
@@ -141,7 +147,8 @@ func classify(text []byte) (licences []string, err error) {
 	if choice := choiceLine.FindSubmatch(text); choice != nil {
 		licences = append(licences, string(choice[1]))
 	} else if coverage.Percent < minRecognized {
-		return nil, fmt.Errorf("%.0f%% of the text belongs to known licences, want at least %d%%", coverage.Percent, minRecognized)
+		return nil, fmt.Errorf("%.0f%% of the text belongs to known licences, want at least %d%%",
+			coverage.Percent, minRecognized)
 	}
 	for _, licence := range licences {
 		for id := range strings.SplitSeq(licence, " OR ") {

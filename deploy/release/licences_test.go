@@ -48,10 +48,18 @@ func TestAcceptedTerms(t *testing.T) {
 		files          tree
 		licence, texts string
 	}{
-		"a notice":                {tree{"LICENSE": mit, "NOTICE.txt": "By somebody."}, "MIT", "LICENSE NOTICE.txt"},
-		"an unlinked directory":   {tree{"LICENSE": mit, "c/LICENSE": gpl, "a/b/c/LICENSE": gpl}, "MIT", "LICENSE"},
-		"a choice and its text":   {tree{"LICENSE": choice, "LICENSE-MIT": mit}, "Apache-2.0 OR MIT", "LICENSE LICENSE-MIT"},
-		"a choice above a demand": {tree{"LICENSE": choice, "a/COPYING": mit}, "(Apache-2.0 OR MIT) AND MIT", "LICENSE a/COPYING"},
+		"a notice":              {tree{"LICENSE": mit, "NOTICE.txt": "By somebody."}, "MIT", "LICENSE NOTICE.txt"},
+		"an unlinked directory": {tree{"LICENSE": mit, "c/LICENSE": gpl, "a/b/c/LICENSE": gpl}, "MIT", "LICENSE"},
+		"a choice and its text": {
+			tree{"LICENSE": choice, "LICENSE-MIT": mit},
+			"Apache-2.0 OR MIT",
+			"LICENSE LICENSE-MIT",
+		},
+		"a choice above a demand": {
+			tree{"LICENSE": choice, "a/COPYING": mit},
+			"(Apache-2.0 OR MIT) AND MIT",
+			"LICENSE a/COPYING",
+		},
 	} {
 		got, err := termsOf(c.files)
 		texts := strings.Join(slices.Sorted(maps.Keys(got.texts)), " ")
@@ -66,10 +74,13 @@ func TestRefusedTerms(t *testing.T) {
 		files tree
 		want  string
 	}{
-		"none at the root":      {tree{"NOTICE": mit, "a/LICENSE": mit}, "no licence file"},
-		"an empty file":         {tree{"LICENSE": ""}, "known licences"},
-		"an unknown licence":    {tree{"LICENSE": "All rights reserved."}, "known licences"},
-		"further conditions":    {tree{"LICENSE": mit + strings.Repeat("You must not sell it. ", 20)}, "known licences"},
+		"none at the root":   {tree{"NOTICE": mit, "a/LICENSE": mit}, "no licence file"},
+		"an empty file":      {tree{"LICENSE": ""}, "known licences"},
+		"an unknown licence": {tree{"LICENSE": "All rights reserved."}, "known licences"},
+		"further conditions": {
+			tree{"LICENSE": mit + strings.Repeat("You must not sell it. ", 20)},
+			"known licences",
+		},
 		"not allowed":           {tree{"LICENSE": mit + gpl}, "the licence GPL-3.0"},
 		"in a linked directory": {tree{"LICENSE": mit, "a/b/LICENSE": mit + gpl}, "a/b/LICENSE: the licence GPL-3.0"},
 		"in a choice":           {tree{"LICENSE": "SPDX-License-Identifier: MIT OR SSPL-1.0"}, "SSPL-1.0 is not"},

@@ -22,12 +22,20 @@ const (
 	page   = "../architecture.md"
 )
 
-var colours = map[string]string{"cmd": "#f3f3f3", "node": "#e3eefb", "consensus": "#fdeedc", "federation": "#f0e6f8", "trust": "#e3f4e6"}
+var colours = map[string]string{
+	"cmd":        "#f3f3f3",
+	"node":       "#e3eefb",
+	"consensus":  "#fdeedc",
+	"federation": "#f0e6f8",
+	"trust":      "#e3f4e6",
+}
 
 // A layer is a top-level directory.
 type layer struct {
-	groups  []string        // its subdirectories that have packages below them; for node, all directories from top to bottom
-	imports map[string]bool // other layers
+	// its subdirectories that have packages below them; for node, all directories from top to bottom
+	groups []string
+	// other layers
+	imports map[string]bool
 }
 
 // A graph has the layers by name.
@@ -48,7 +56,9 @@ func main() {
 
 // load returns the program's layers. It omits an import that follows from two others.
 func load() (graph, error) {
-	out, err := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"cmd/hutong").Output()
+	out, err := exec.Command(
+		"go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, module+"cmd/hutong",
+	).Output()
 	if err != nil {
 		return nil, fmt.Errorf("listing imports: %w", err)
 	}
@@ -104,7 +114,9 @@ func (g graph) reduced() graph {
 // dot returns the graph in the DOT language. A layer is a table with its name above its groups. Those of node stand in a column.
 func (g graph) dot() string {
 	var b strings.Builder
-	b.WriteString("digraph groups { ranksep=0.25; nodesep=0.4; edge [arrowsize=0.7]\nnode [shape=plain, fontname=Helvetica, fontsize=11]\n")
+	b.WriteString(
+		"digraph groups { ranksep=0.25; nodesep=0.4; edge [arrowsize=0.7]\nnode [shape=plain, fontname=Helvetica, fontsize=11]\n",
+	)
 	for _, name := range slices.Sorted(maps.Keys(g)) {
 		const cell = `<td bgcolor="white">`
 		groups := g[name].groups
@@ -114,8 +126,14 @@ func (g graph) dot() string {
 			between = "</td></tr><tr>" + cell
 			columns = 1
 		}
-		fmt.Fprintf(&b, `%q [label=<<table bgcolor=%q color="#999999" cellborder="0" cellspacing="3" cellpadding="3"><tr><td colspan="%d"><b>%s</b></td></tr>`,
-			name, colours[name], columns, name)
+		fmt.Fprintf(
+			&b,
+			`%q [label=<<table bgcolor=%q color="#999999" cellborder="0" cellspacing="3" cellpadding="3"><tr><td colspan="%d"><b>%s</b></td></tr>`,
+			name,
+			colours[name],
+			columns,
+			name,
+		)
 		if len(groups) > 0 {
 			b.WriteString("<tr>" + cell + strings.Join(groups, between) + "</td></tr>")
 		}

@@ -193,7 +193,9 @@ func TestResourcesFollowTheLists(t *testing.T) {
 		a := &Set{Peers: make(map[peer.ID]*Peer)}
 		for i := range n {
 			id := peer.ID(fmt.Sprint("behind ", i))
-			a.Peers[id] = &Peer{Addrs: []multiaddr.Multiaddr{multiaddr.StringCast(fmt.Sprintf("/ip4/10.0.%d.%d/tcp/1", i/250, i%250))}}
+			a.Peers[id] = &Peer{
+				Addrs: []multiaddr.Multiaddr{multiaddr.StringCast(fmt.Sprintf("/ip4/10.0.%d.%d/tcp/1", i/250, i%250))},
+			}
 		}
 		return a
 	}
@@ -211,7 +213,11 @@ func TestResourcesFollowTheLists(t *testing.T) {
 	connect := func(a *Set) (in int) {
 		for id := range a.Peers {
 			for range 2 {
-				scope, err := r.OpenConnection(network.DirInbound, true, multiaddr.StringCast("/ip4/198.51.100.7/tcp/4242"))
+				scope, err := r.OpenConnection(
+					network.DirInbound,
+					true,
+					multiaddr.StringCast("/ip4/198.51.100.7/tcp/4242"),
+				)
 				if err != nil {
 					continue
 				}
@@ -249,7 +255,8 @@ func TestResourcesFollowTheLists(t *testing.T) {
 	}
 	scopes = nil
 	if got := connect(many); got < 600 {
-		t.Errorf("600 peers behind one address have %d connections at once, want at least one each; refused %v", got, counts)
+		t.Errorf("600 peers behind one address have %d connections at once, want at least one each; refused %v",
+			got, counts)
 	}
 	for _, s := range scopes {
 		s.Done()

@@ -67,7 +67,8 @@ func TestDialledWhereListed(t *testing.T) {
 		g := &Gater{}
 		g.current.Store(&Set{Peers: map[peer.ID]*Peer{id: {Addrs: test.listed}}})
 		if got := g.InterceptAddrDial(id, multiaddr.StringCast(test.addr)); got != test.want {
-			t.Errorf("InterceptAddrDial(%s) of a peer listed at %v = %v, want %v", test.addr, test.listed, got, test.want)
+			t.Errorf("InterceptAddrDial(%s) of a peer listed at %v = %v, want %v",
+				test.addr, test.listed, got, test.want)
 		}
 	}
 }

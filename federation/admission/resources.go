@@ -57,7 +57,12 @@ func NewResources(limitLoopback bool, via Via, rejected func(reason string)) (*R
 	if err != nil {
 		return nil, fmt.Errorf("setting the limits of libp2p: %w", err)
 	}
-	return &Resources{ResourceManager: manager, limiter: newConnLimiter(rejected), limitLoopback: limitLoopback, via: via}, nil
+	return &Resources{
+		ResourceManager: manager,
+		limiter:         newConnLimiter(rejected),
+		limitLoopback:   limitLoopback,
+		via:             via,
+	}, nil
 }
 
 // concreteLimits returns libp2p's limits for a number of listed peers.
@@ -97,10 +102,20 @@ func concreteLimits(peers int) rcmgr.ConcreteLimitConfig {
 			Memory:          maxMemory/4 + 2*streamsOfPeer*streamWindow,
 		},
 		Protocol: map[protocol.ID]rcmgr.ResourceLimits{
-			wire.QueryProtocol.ID: {Streams: 2 * maxQueries, StreamsInbound: maxQueries, StreamsOutbound: maxQueries, Memory: maxMemory},
+			wire.QueryProtocol.ID: {
+				Streams:         2 * maxQueries,
+				StreamsInbound:  maxQueries,
+				StreamsOutbound: maxQueries,
+				Memory:          maxMemory,
+			},
 		},
 		ProtocolPeer: map[protocol.ID]rcmgr.ResourceLimits{
-			wire.QueryProtocol.ID: {Streams: 2 * streamsOfPeer, StreamsInbound: rcmgr.LimitVal(wire.QueryProtocol.PerPeer + 16), StreamsOutbound: streamsOfPeer, Memory: maxMemory / 4},
+			wire.QueryProtocol.ID: {
+				Streams:         2 * streamsOfPeer,
+				StreamsInbound:  rcmgr.LimitVal(wire.QueryProtocol.PerPeer + 16),
+				StreamsOutbound: streamsOfPeer,
+				Memory:          maxMemory / 4,
+			},
 		},
 		ProtocolDefault:     rcmgr.ResourceLimits{Memory: maxMemory},
 		ProtocolPeerDefault: rcmgr.ResourceLimits{StreamsInbound: 112, Memory: maxMemory / 4},
@@ -126,7 +141,11 @@ func (r *Resources) Resize(a *Set) error {
 }
 
 // OpenConnection counts a connection. It applies the limits by address to inbound ones.
-func (r *Resources) OpenConnection(direction network.Direction, usesFD bool, endpoint multiaddr.Multiaddr) (network.ConnManagementScope, error) {
+func (r *Resources) OpenConnection(
+	direction network.Direction,
+	usesFD bool,
+	endpoint multiaddr.Multiaddr,
+) (network.ConnManagementScope, error) {
 	if direction != network.DirInbound {
 		return r.ResourceManager.OpenConnection(direction, usesFD, endpoint)
 	}

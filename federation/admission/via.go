@@ -25,7 +25,8 @@ func (v Via) Apply(a *Set) *Set {
 		if ip, err := netip.ParseAddrPort(listed); err == nil {
 			listed = ip.String()
 		}
-		gateways[strings.ToLower(listed)], _ = manet.FromNetAddr(net.TCPAddrFromAddrPort(gateway)) // an invalid one is never dialed
+		// an invalid one is never dialed
+		gateways[strings.ToLower(listed)], _ = manet.FromNetAddr(net.TCPAddrFromAddrPort(gateway))
 	}
 	routed := *a
 	if a.excluded != nil {

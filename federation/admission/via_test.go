@@ -16,7 +16,11 @@ func TestViaReplacesListedAddresses(t *testing.T) {
 		name, multiaddr.StringCast("/ip6/2001:db8::1/tcp/7201"), multiaddr.StringCast("/ip4/10.0.0.1/tcp/7202"),
 	}}}}
 	port := netip.MustParseAddrPort
-	a := Via{"Node.example:7201": port("127.0.0.1:1"), "[2001:db8:0::1]:7201": port("[::1]:2"), "10.0.0.1:7201": port("127.0.0.1:3")}.Apply(listed)
+	a := Via{
+		"Node.example:7201":    port("127.0.0.1:1"),
+		"[2001:db8:0::1]:7201": port("[::1]:2"),
+		"10.0.0.1:7201":        port("127.0.0.1:3"),
+	}.Apply(listed)
 	got := fmt.Sprint(a.Peers["p"].Addrs)
 	want := "[/ip4/127.0.0.1/tcp/1 /ip6/::1/tcp/2 /ip4/10.0.0.1/tcp/7202]"
 	if got != want {

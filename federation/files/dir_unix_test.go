@@ -33,7 +33,13 @@ func TestDirectoryReadsOnlyIntactRegularFiles(t *testing.T) {
 		},
 	} {
 		dir := t.TempDir()
-		for _, file := range []string{name, "again-9-" + name, delta.BaseName(delta.Series{}, 1), delta.PointerName, "junk\n"} {
+		for _, file := range []string{
+			name,
+			"again-9-" + name,
+			delta.BaseName(delta.Series{}, 1),
+			delta.PointerName,
+			"junk\n",
+		} {
 			if err := put(filepath.Join(dir, file)); err != nil {
 				t.Fatal(err)
 			}

@@ -70,7 +70,12 @@ func NewFollower(cfg FollowerConfig) (*Follower, error) {
 	f := &Follower{cfg: cfg, provinces: map[trust.Province]*province{}}
 	for _, s := range cfg.Sources {
 		slots := make(chan struct{}, (maxFetching+len(cfg.Sources)-1)/len(cfg.Sources))
-		f.upstreams = append(f.upstreams, &upstream{Follower: f, source: s, slots: slots, offers: map[trust.Province]*offer{}})
+		f.upstreams = append(f.upstreams, &upstream{
+			Follower: f,
+			source:   s,
+			slots:    slots,
+			offers:   map[trust.Province]*offer{},
+		})
 	}
 	return f, nil
 }

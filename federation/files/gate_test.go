@@ -14,7 +14,16 @@ func TestGateMakesTheFaultsThatItCounts(t *testing.T) {
 		files   = 100
 		content = "0123456789"
 	)
-	cfg := filestest.GateConfig{From: t.TempDir(), To: t.TempDir(), Seed: 1, Lose: 0.2, Repeat: 0.2, Delay: 0.2, Truncate: 0.2, Move: true}
+	cfg := filestest.GateConfig{
+		From:     t.TempDir(),
+		To:       t.TempDir(),
+		Seed:     1,
+		Lose:     0.2,
+		Repeat:   0.2,
+		Delay:    0.2,
+		Truncate: 0.2,
+		Move:     true,
+	}
 	for i := range files {
 		if err := os.WriteFile(filepath.Join(cfg.From, fmt.Sprint(i)), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
@@ -39,7 +48,8 @@ func TestGateMakesTheFaultsThatItCounts(t *testing.T) {
 		return arrived, whole
 	}
 	if arrived, whole := after(1); whole != 0 || arrived != files-g.Counts().Lost-g.Counts().Delayed {
-		t.Errorf("after one round %d files are there and %d whole, with %+v; want halves of those on time", arrived, whole, g.Counts())
+		t.Errorf("after one round %d files are there and %d whole, with %+v; want halves of those on time",
+			arrived, whole, g.Counts())
 	}
 	arrived, whole := after(15)
 	c := g.Counts()

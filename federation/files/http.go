@@ -81,7 +81,10 @@ func (s *httpSource) Fetch(ctx context.Context, name string) ([]byte, error) {
 		case status == http.StatusNotFound:
 			return nil, ErrMissing
 		case status == http.StatusUnauthorized || status == http.StatusForbidden:
-			return nil, fmt.Errorf("status %d: the upstream must list this address in api.allow, and also in api.followers unless it gets a token", status)
+			return nil, fmt.Errorf(
+				"status %d: the upstream must list this address in api.allow, and also in api.followers unless it gets a token",
+				status,
+			)
 		case status != http.StatusTooManyRequests || attempt == rateRetries || delay.Sleep(ctx, rateDelay) != nil:
 			return nil, fmt.Errorf("status %d (%s)", status, http.StatusText(status))
 		}

@@ -47,9 +47,14 @@ func TestEndlessResponsesEnd(t *testing.T) {
 				body.request = r
 				return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(body)}, nil
 			})}
-			raw, err := files.HTTP("https://upstream.example", client, "").Fetch(t.Context(), delta.BaseName(delta.Series{}, 1))
+			raw, err := files.HTTP(
+				"https://upstream.example",
+				client,
+				"",
+			).Fetch(t.Context(), delta.BaseName(delta.Series{}, 1))
 			if err == nil || body.read > delta.MaxManifestBytes+64<<10 {
-				t.Errorf("%s: Fetch() = %d bytes, %v after reading %d; want an error within the limit", name, len(raw), err, body.read)
+				t.Errorf("%s: Fetch() = %d bytes, %v after reading %d; want an error within the limit",
+					name, len(raw), err, body.read)
 			}
 		})
 	}
@@ -71,11 +76,17 @@ func TestStatusesOfAnUpstream(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			left := test.statuses
 			client := &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
-				if len(left) == 0 || r.URL.String() != "https://upstream.example/v1/files/"+name || r.Header.Get("Authorization") != "Bearer secret" {
+				if len(left) == 0 ||
+					r.URL.String() != "https://upstream.example/v1/files/"+name ||
+					r.Header.Get("Authorization") != "Bearer secret" {
 					t.Errorf("%v: an unexpected request for %s", test.statuses, r.URL)
 					return nil, errors.ErrUnsupported
 				}
-				response := &http.Response{StatusCode: left[0], Header: http.Header{"Location": {"https://stranger.example"}}, Body: http.NoBody}
+				response := &http.Response{
+					StatusCode: left[0],
+					Header:     http.Header{"Location": {"https://stranger.example"}},
+					Body:       http.NoBody,
+				}
 				left = left[1:]
 				return response, nil
 			})}

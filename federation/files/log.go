@@ -53,7 +53,8 @@ func (j *job) extend(ctx context.Context, remote *remoteLog, have registry.LogIn
 			return err
 		}
 		if before.Root() != have.Root {
-			return trust.Refuse(trust.RootMismatch, "the log that head %d pins does not start with the %d held leaves", j.head.Sequence, have.Size)
+			return trust.Refuse(trust.RootMismatch, "the log that head %d pins does not start with the %d held leaves",
+				j.head.Sequence, have.Size)
 		}
 	}
 	if err := j.download(ctx, remote, &run); err != nil {
@@ -182,7 +183,9 @@ func (r *remoteLog) descend(ctx context.Context, leaf uint64, level int) (openSu
 		}
 		if depth == len(r.path) || r.path[depth].Node != n {
 			name := delta.SubtreeName(r.code, n)
-			file, err := fetch(ctx, r, name, func(raw []byte) (*delta.Subtree, error) { return delta.ReadSubtree(n, raw) })
+			file, err := fetch(ctx, r, name, func(raw []byte) (*delta.Subtree, error) {
+				return delta.ReadSubtree(n, raw)
+			})
 			if err != nil {
 				return openSubtree{}, err
 			}

@@ -197,8 +197,10 @@ func (p *province) try(ctx context.Context, o *offer, hasAlternative bool) {
 			p.timeout = p.timeouts.NextBackOff()
 		}
 		return
-	case o.failed(fmt.Errorf("%s: %w", p.code, err), j.began, p.cfg.Clock()) && j.held() != nil: // a source can invent provinces
-		p.cfg.Logger.Warn("the data of a province is not accepted", "upstream", o.from.source.String(), "province", p.code, "error", err)
+	case o.failed(fmt.Errorf("%s: %w", p.code, err), j.began, p.cfg.Clock()) && j.held() != nil:
+		// a source can invent provinces
+		p.cfg.Logger.Warn("the data of a province is not accepted",
+			"upstream", o.from.source.String(), "province", p.code, "error", err)
 	}
 	o.tried = true
 	o.from.settle()

@@ -320,5 +320,9 @@ func (p *Publisher) pointer(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	kept, _, _ := p.editions()
-	return (&delta.Pointer{Series: p.series, Base: kept[len(kept)-1].number, Written: trust.TimeOf(p.cfg.Clock())}).Marshal(), nil
+	return (&delta.Pointer{
+		Series:  p.series,
+		Base:    kept[len(kept)-1].number,
+		Written: trust.TimeOf(p.cfg.Clock()),
+	}).Marshal(), nil
 }

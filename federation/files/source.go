@@ -65,7 +65,9 @@ func fetchManifest(ctx context.Context, s Source, name string) (*delta.Manifest,
 }
 
 func fetchDocument(ctx context.Context, s Source, digest trust.Digest) ([]byte, error) {
-	return fetch(ctx, s, delta.DocumentName(digest), func(raw []byte) ([]byte, error) { return delta.ReadDocument(digest, raw) })
+	return fetch(ctx, s, delta.DocumentName(digest), func(raw []byte) ([]byte, error) {
+		return delta.ReadDocument(digest, raw)
+	})
 }
 
 func refusalCode(err error) trust.RefusalCode {

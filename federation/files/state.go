@@ -19,7 +19,8 @@ type state struct {
 	national  *chain
 	provinces []*entry // by ascending code
 
-	described map[trust.Province]*registry.Province // what the entries were made from; the next call of describe takes it away
+	// what the entries were made from; the next call of describe takes it away
+	described map[trust.Province]*registry.Province
 }
 
 // A chain describes the national lists.
@@ -199,7 +200,10 @@ func (e *entry) describeProof(_ Store, p *registry.Province) (err error) {
 	e.Proof = nil
 	e.proof = nil
 	if p.Equivocation != nil {
-		e.proof, err = (&evidence.File{Version: evidence.FormatVersion, Proofs: []evidence.Proof{p.Equivocation.Proof()}}).Marshal()
+		e.proof, err = (&evidence.File{
+			Version: evidence.FormatVersion,
+			Proofs:  []evidence.Proof{p.Equivocation.Proof()},
+		}).Marshal()
 		e.Proof = delta.Digests{sm3.Sum(e.proof)}
 	}
 	return err
@@ -241,7 +245,10 @@ func (s *state) since(before *state) (n news) {
 	for _, e := range s.provinces {
 		switch old := before.entry(e.Code); {
 		case old == e:
-		case old == nil || old.head.Log != e.head.Log || old.head.Epoch != e.head.Epoch || !slices.Equal(old.Documents(), e.Documents()):
+		case old == nil ||
+			old.head.Log != e.head.Log ||
+			old.head.Epoch != e.head.Epoch ||
+			!slices.Equal(old.Documents(), e.Documents()):
 			return urgent
 		default:
 			n = headsOnly

@@ -58,7 +58,13 @@ func (f *Follower) Status() Status {
 	defer f.mu.Unlock()
 	s := Status{Loaded: f.loaded, Synced: f.synced, Confirmed: f.confirmed, Refused: map[trust.Province]string{}}
 	for _, u := range f.upstreams {
-		one := UpstreamStatus{Name: u.source.String(), Contact: u.contact, Stale: u.stale(view), Clock: u.clock, ClockAt: u.clockAt}
+		one := UpstreamStatus{
+			Name:    u.source.String(),
+			Contact: u.contact,
+			Stale:   u.stale(view),
+			Clock:   u.clock,
+			ClockAt: u.clockAt,
+		}
 		if failure := u.failure(); failure != nil {
 			one.Error = failure.err.Error()
 		}
@@ -88,7 +94,10 @@ func (f *Follower) Status() Status {
 // refusal returns the error of an offer unless one that is as new was accepted. The caller holds mu.
 func (p *province) refusal() error {
 	for _, o := range p.offers {
-		if o.err != nil && !slices.ContainsFunc(p.offers, func(good *offer) bool { return good.err == nil && good.tried && good.issued >= o.issued }) {
+		if o.err != nil &&
+			!slices.ContainsFunc(p.offers, func(good *offer) bool {
+				return good.err == nil && good.tried && good.issued >= o.issued
+			}) {
 			return o.err
 		}
 	}

@@ -76,11 +76,19 @@ func needsOf(ctx context.Context, src Source, base *delta.Manifest, known map[st
 	return n
 }
 
-func (n *needs) addSubtrees(ctx context.Context, src Source, name delta.Name, nodes []statuslog.Node, known map[string][]statuslog.Node) {
+func (n *needs) addSubtrees(
+	ctx context.Context,
+	src Source,
+	name delta.Name,
+	nodes []statuslog.Node,
+	known map[string][]statuslog.Node,
+) {
 	for _, name.Node = range nodes {
 		children, ok := known[name.String()]
 		if !ok {
-			s, err := fetch(ctx, src, name.String(), func(raw []byte) (*delta.Subtree, error) { return delta.ReadSubtree(name.Node, raw) })
+			s, err := fetch(ctx, src, name.String(), func(raw []byte) (*delta.Subtree, error) {
+				return delta.ReadSubtree(name.Node, raw)
+			})
 			if err != nil {
 				n.gaps = append(n.gaps, name)
 				continue
@@ -114,7 +122,9 @@ func (s *sweeper) sweep(ctx context.Context, needs func(name string) bool, keep 
 	err := s.dir.list(ctx)
 	copies := maps.Clone(s.dir.copies)
 	for name, all := range copies {
-		copies[name] = slices.DeleteFunc(slices.Clone(all), func(f *listed) bool { return time.Since(f.arrived) < keep })
+		copies[name] = slices.DeleteFunc(slices.Clone(all), func(f *listed) bool {
+			return time.Since(f.arrived) < keep
+		})
 	}
 	s.dir.mu.Unlock()
 	if err != nil {
@@ -145,7 +155,9 @@ func (s *sweeper) spare(copies []*listed) []*listed {
 	if len(copies) < 2 {
 		return nil
 	}
-	slices.SortFunc(copies, func(a, b *listed) int { return cmp.Or(len(a.file)-len(b.file), cmp.Compare(a.file, b.file)) })
+	slices.SortFunc(copies, func(a, b *listed) int {
+		return cmp.Or(len(a.file)-len(b.file), cmp.Compare(a.file, b.file))
+	})
 	intact := slices.IndexFunc(copies, func(f *listed) bool {
 		_, err := s.dir.read(f.file, f.name)
 		return err == nil

@@ -66,7 +66,8 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 	}
 	if j.reports == nil {
 		stored, err := importer.TruncatedEvents(j.code, held.Log.Size)
-		if err != nil && refusalCode(err) != trust.TooLarge { // no union has room for so many, and the log that repeats them must be fetched
+		// no union has room for so many, and the log that repeats them must be fetched
+		if err != nil && refusalCode(err) != trust.TooLarge {
 			return err
 		}
 		inherited := truncationReport{documents: delta.MarshalTruncated(stored), size: sizeOf(stored)}
@@ -96,7 +97,8 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 		}
 		report.documents = append(report.documents, document)
 		if others+totalBytes(report.documents) > maxTruncatedBytes {
-			return trust.Refuse(trust.TooLarge, "the upstream reports truncated events of more than %d bytes", maxTruncatedBytes)
+			return trust.Refuse(trust.TooLarge, "the upstream reports truncated events of more than %d bytes",
+				maxTruncatedBytes)
 		}
 	}
 	events, err := readReports(report)
@@ -118,7 +120,11 @@ func (j *job) importTruncated(ctx context.Context, held *registry.Province) erro
 //
 // A large report must not keep out a small one. So while there are too many events, it leaves out the largest report, if that is larger
 // than the one of j's source.
-func (j *job) importUnion(ctx context.Context, importer TruncationImporter, reports map[*upstream]truncationReport) error {
+func (j *job) importUnion(
+	ctx context.Context,
+	importer TruncationImporter,
+	reports map[*upstream]truncationReport,
+) error {
 	var chosen []truncationReport
 	for _, u := range j.upstreams {
 		chosen = append(chosen, reports[u])

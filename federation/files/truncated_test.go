@@ -62,7 +62,11 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 			f := new(Follower)
 			f.cfg.Registry = stored
 			for range 3 {
-				f.upstreams = append(f.upstreams, &upstream{Follower: f, source: reportFiles{}, slots: make(chan struct{}, len(offers))})
+				f.upstreams = append(f.upstreams, &upstream{
+					Follower: f,
+					source:   reportFiles{},
+					slots:    make(chan struct{}, len(offers)),
+				})
 			}
 			p := &province{Follower: f}
 			held := &registry.Province{Entry: &national.Province{Epoch: 2}, Head: &head.Document{}}
@@ -108,6 +112,7 @@ func TestALargeReportDoesNotKeepOutASmallOne(t *testing.T) {
 func TestLongEventsMakeALargeReport(t *testing.T) {
 	long := []statuslog.Entry{{Authority: strings.Repeat("A", statuslog.MaxAuthorityBytes)}}
 	if ordinary := slices.Repeat([]statuslog.Entry{{Authority: "police"}}, 3); sizeOf(long) <= sizeOf(ordinary) {
-		t.Errorf("sizeOf() = %d for one long event, want more than the %d of three ordinary ones", sizeOf(long), sizeOf(ordinary))
+		t.Errorf("sizeOf() = %d for one long event, want more than the %d of three ordinary ones",
+			sizeOf(long), sizeOf(ordinary))
 	}
 }

@@ -236,7 +236,8 @@ func (u *upstream) tryNational(ctx context.Context) {
 		u.national = nil
 		u.chain = retry{}
 	} else if ctx.Err() == nil && u.chain.failed(err, began, u.cfg.Clock()) {
-		u.cfg.Logger.Warn("the national lists of an upstream are not accepted", "upstream", u.source.String(), "error", err)
+		u.cfg.Logger.Warn("the national lists of an upstream are not accepted",
+			"upstream", u.source.String(), "error", err)
 	}
 }
 
@@ -274,8 +275,14 @@ func (u *upstream) firstLacking(n *delta.National) (int, error) {
 		if i := slices.Index(n.Payloads, u.cfg.Pin); i >= 0 {
 			return i, nil
 		}
-		return 0, trust.Refuse(trust.NotPinned, "none of the upstream's national lists %d to %d has digest %s: it belongs to another federation, "+
-			"or it started after that list", n.First, n.First+uint64(len(n.Lists))-1, u.cfg.Pin)
+		return 0, trust.Refuse(
+			trust.NotPinned,
+			"none of the upstream's national lists %d to %d has digest %s: it belongs to another federation, "+
+				"or it started after that list",
+			n.First,
+			n.First+uint64(len(n.Lists))-1,
+			u.cfg.Pin,
+		)
 	}
 	i := int(min(uint64(len(n.Lists)), max(held.Sequence+1, n.First)-n.First))
 	for ; i > 0; i-- {
@@ -284,7 +291,8 @@ func (u *upstream) firstLacking(n *delta.National) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if own.Sequence != sequence || own.Digest == n.Payloads[i-1] { // the own chain starts later, or they agree up to here
+		// the own chain starts later, or they agree up to here
+		if own.Sequence != sequence || own.Digest == n.Payloads[i-1] {
 			break
 		}
 	}

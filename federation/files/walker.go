@@ -16,7 +16,12 @@ type Walker struct {
 
 // EachPart calls visit for each document that m names and for each subtree with leaves that are new in m and not inline, children
 // before parents. fetch returns the file from src. EachPart stops at the first error.
-func (w *Walker) EachPart(ctx context.Context, src Source, m *delta.Manifest, visit func(name string, fetch func() ([]byte, error)) error) error {
+func (w *Walker) EachPart(
+	ctx context.Context,
+	src Source,
+	m *delta.Manifest,
+	visit func(name string, fetch func() ([]byte, error)) error,
+) error {
 	if m.Base || w.children == nil {
 		w.children, w.earlier = map[string][]statuslog.Node{}, w.children
 	}

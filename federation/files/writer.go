@@ -44,10 +44,14 @@ type Writer struct {
 	walker  Walker
 	sweeper sweeper
 
-	base      delta.Name          // the last one written
-	next      uint64              // number of the next delta; 0: wait for a base
-	sent      map[string]*sending // the base, its parts, and those of later deltas. A gate may have moved the files away
-	allowance int64               // bytes left for copies; negative after a large one
+	// the last one written
+	base delta.Name
+	// number of the next delta; 0: wait for a base
+	next uint64
+	// the base, its parts, and those of later deltas. A gate may have moved the files away
+	sent map[string]*sending
+	// bytes left for copies; negative after a large one
+	allowance int64
 }
 
 // A sending says when a file was first and last written.
@@ -236,7 +240,8 @@ func (w *Writer) write(name string, raw []byte) error {
 	if err := os.Remove(temporary); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644) // a gate or a web server reads it as another user
+	// a gate or a web server reads it as another user
+	f, err := os.OpenFile(temporary, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return err
 	}

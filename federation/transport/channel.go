@@ -27,12 +27,22 @@ type wrapper struct {
 }
 
 // Upgrade receives the outbound connections.
-func (w wrapper) Upgrade(ctx context.Context, t libtransport.Transport, raw manet.Conn, dir network.Direction, id peer.ID, scope network.ConnManagementScope) (libtransport.CapableConn, error) {
+func (w wrapper) Upgrade(
+	ctx context.Context,
+	t libtransport.Transport,
+	raw manet.Conn,
+	dir network.Direction,
+	id peer.ID,
+	scope network.ConnManagementScope,
+) (libtransport.CapableConn, error) {
 	return w.Upgrader.Upgrade(ctx, t, w.wrap(raw, dir == network.DirInbound), dir, id, scope)
 }
 
 // UpgradeGatedMaListener receives a listener that has already applied the gate and the limits by address.
-func (w wrapper) UpgradeGatedMaListener(t libtransport.Transport, l libtransport.GatedMaListener) libtransport.Listener {
+func (w wrapper) UpgradeGatedMaListener(
+	t libtransport.Transport,
+	l libtransport.GatedMaListener,
+) libtransport.Listener {
 	return w.Upgrader.UpgradeGatedMaListener(t, wrappingListener{l, w})
 }
 
@@ -45,13 +55,15 @@ func (w wrapper) wrap(raw manet.Conn, server bool) manet.Conn {
 	c.Conn = secure
 	c.handshake = sync.OnceValue(func() error {
 		err := secure.Handshake()
-		if err == nil || errors.Is(err, net.ErrClosed) || (server && errors.Is(err, io.EOF)) { // the last is a port check
+		// the last is a port check
+		if err == nil || errors.Is(err, net.ErrClosed) || (server && errors.Is(err, io.EOF)) {
 			return err
 		}
 		if server {
 			w.cfg.Rejected(admission.ReasonTLCP)
 		}
-		w.cfg.Logger.Warn("the TLCP handshake with another province failed", "address", raw.RemoteAddr().String(), "error", err, "remedy", remedyMixed)
+		w.cfg.Logger.Warn("the TLCP handshake with another province failed",
+			"address", raw.RemoteAddr().String(), "error", err, "remedy", remedyMixed)
 		return err
 	})
 	return c
@@ -81,7 +93,9 @@ type channelConn struct {
 	province  trust.Province // of the peer's certificates; proven once the handshake has succeeded
 }
 
-var errUnverified = errors.New("the peer connected before this node had a national list, so its certificates are unverified")
+var errUnverified = errors.New(
+	"the peer connected before this node had a national list, so its certificates are unverified",
+)
 
 // Read implements net.Conn. A connection with unverified certificates delivers nothing once the node admits any peer.
 func (c *channelConn) Read(b []byte) (int, error) {
@@ -119,7 +133,8 @@ func (g channelGate) InterceptSecured(dir network.Direction, id peer.ID, conn ne
 		c.province = "" // no list ties the peer to the certificates
 	} else if !a.Dialed(id).InCluster(id, c.province) {
 		g.cfg.Rejected(admission.ReasonTLCP)
-		g.cfg.Logger.Warn("a peer showed the TLCP certificates of another province", "peer", id, "certified", string(c.province))
+		g.cfg.Logger.Warn("a peer showed the TLCP certificates of another province",
+			"peer", id, "certified", string(c.province))
 		return false
 	}
 	return true
@@ -143,7 +158,8 @@ func (c *bareConn) Read(b []byte) (int, error) {
 	if missing := len(alert) - len(c.start); missing > 0 {
 		c.start = append(c.start, b[:min(n, missing)]...)
 		if s := string(c.start); s == alert || s == handshake {
-			c.log.Warn("a peer speaks TLCP, but tlcp.connections of this node lacks federation", "address", c.RemoteAddr().String(), "remedy", remedyMixed)
+			c.log.Warn("a peer speaks TLCP, but tlcp.connections of this node lacks federation",
+				"address", c.RemoteAddr().String(), "remedy", remedyMixed)
 		}
 	}
 	return n, err

@@ -32,7 +32,12 @@ import (
 const DialTimeout = 5 * time.Second
 
 // wireDesc covers all protocols, including those of libp2p, without the overhead of Noise, yamux and TCP.
-var wireDesc = prometheus.NewDesc("hutong_federation_wire_bytes_total", "Bytes that streams with peers carried, by direction.", []string{"direction"}, nil)
+var wireDesc = prometheus.NewDesc(
+	"hutong_federation_wire_bytes_total",
+	"Bytes that streams with peers carried, by direction.",
+	[]string{"direction"},
+	nil,
+)
 
 // newHost starts a libp2p host that speaks only TCP with Noise and yamux. It avoids libp2p.New, which would link QUIC, WebTransport,
 // WebRTC and relays into the binary.
@@ -44,7 +49,9 @@ func newHost(cfg Config, g *admission.Gater, r *admission.Resources) (host.Host,
 		out <- prometheus.MustNewConstMetric(wireDesc, prometheus.CounterValue, float64(totals.TotalIn), "received")
 	}))
 	rcmgr.MustRegisterWith(cfg.Registerer)
-	bus := eventbus.NewBus(eventbus.WithMetricsTracer(eventbus.NewMetricsTracer(eventbus.WithRegisterer(cfg.Registerer))))
+	bus := eventbus.NewBus(
+		eventbus.WithMetricsTracer(eventbus.NewMetricsTracer(eventbus.WithRegisterer(cfg.Registerer))),
+	)
 	s, err := newSwarm(cfg, g, r, traffic, bus)
 	if err != nil {
 		return nil, err
@@ -89,7 +96,13 @@ func listen(s *swarm.Swarm, hostPort string) error {
 	return s.AddListenAddr(addr) // unlike Listen, it neither logs nor wraps the error
 }
 
-func newSwarm(cfg Config, g *admission.Gater, r *admission.Resources, traffic bandwidthcounter.Reporter, bus event.Bus) (*swarm.Swarm, error) {
+func newSwarm(
+	cfg Config,
+	g *admission.Gater,
+	r *admission.Resources,
+	traffic bandwidthcounter.Reporter,
+	bus event.Bus,
+) (*swarm.Swarm, error) {
 	id, err := peer.IDFromPrivateKey(cfg.Identity)
 	if err != nil {
 		return nil, err

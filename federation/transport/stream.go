@@ -20,7 +20,9 @@ import (
 )
 
 // ErrNoHandshake is returned when a peer accepts a TCP connection but the security handshake fails.
-var ErrNoHandshake = errors.New("the peer listens but the handshake fails: only one side may speak TLCP, or it rejects this node")
+var ErrNoHandshake = errors.New(
+	"the peer listens but the handshake fails: only one side may speak TLCP, or it rejects this node",
+)
 
 // ErrNoStream is returned when a stream cannot be opened. The peer has then received nothing.
 var ErrNoStream = errors.New("no stream")
@@ -109,7 +111,8 @@ func (t *Transport) serve(p wire.Protocol, s network.Stream, handle Handler) (re
 	budgets.Charge(payer, from.Account, counted.bytes, time.Now())
 	if err != nil {
 		reason = reasonFor(ctx, err)
-		t.log.Debug("resetting a stream", "protocol", p.ID, "peer", id, "province", home, "reason", reason, "error", err)
+		t.log.Debug("resetting a stream",
+			"protocol", p.ID, "peer", id, "province", home, "reason", reason, "error", err)
 		return reason
 	}
 	_ = s.Close()
@@ -181,7 +184,8 @@ func (t *Transport) runStream(ctx context.Context, id peer.ID, p wire.Protocol, 
 		if strings.Contains(err.Error(), noHandshake) {
 			err = fmt.Errorf("%w: %w", ErrNoHandshake, err)
 		} else if t.Connected(id) {
-			served, _ := t.host.Peerstore().GetProtocols(id) // as the peer announced them; without them, libp2p's error stays
+			// as the peer announced them; without them, libp2p's error stays
+			served, _ := t.host.Peerstore().GetProtocols(id)
 			err = cmp.Or(p.CheckServed(served), err)
 		}
 		return fmt.Errorf("%w: %w", ErrNoStream, err)

@@ -178,7 +178,8 @@ func (t *Transport) Sweep() {
 		a := t.Admitted()
 		id := c.RemotePeer()
 		stat := c.Stat()
-		if a.Peers[id] == nil && (!a.Connects(id, stat.Direction) || time.Since(stat.Opened) > wire.OfferProtocol.Timeout) {
+		if a.Peers[id] == nil &&
+			(!a.Connects(id, stat.Direction) || time.Since(stat.Opened) > wire.OfferProtocol.Timeout) {
 			t.log.Debug("disconnecting a peer that is not admitted", "peer", id)
 			_ = c.Close()
 		}

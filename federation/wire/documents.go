@@ -71,7 +71,11 @@ func (m *LogRequest) check() error {
 		return err
 	}
 	if m.Level > MaxLevel || m.Index >= m.Size>>m.Level {
-		return trust.Refuse(trust.Malformed, "subtree %d of level %d in a log of %d leaves, want one within, of level %d at most", m.Index, m.Level, m.Size, MaxLevel)
+		return trust.Refuse(
+			trust.Malformed,
+			"subtree %d of level %d in a log of %d leaves, want one within, of level %d at most",
+			m.Index, m.Level, m.Size, MaxLevel,
+		)
 	}
 	return checkProvince(m.Province)
 }
@@ -92,7 +96,8 @@ func (*LogResponse) limit() int {
 func (m *LogResponse) check() error {
 	if len(m.Leaves) == 0 {
 		if m.Level != 0 || len(m.Path) != 0 {
-			return trust.Refuse(trust.Malformed, "response without leaves has level %d and a path of %d hashes", m.Level, len(m.Path))
+			return trust.Refuse(trust.Malformed, "response without leaves has level %d and a path of %d hashes",
+				m.Level, len(m.Path))
 		}
 		return nil
 	}

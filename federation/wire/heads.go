@@ -102,7 +102,8 @@ func (m *Summary) check() error {
 	}
 	for i, p := range m.Provinces {
 		if !p.Province.Valid() {
-			return trust.Refuse(trust.Malformed, "summary names %.20q, which is not a province code", string(p.Province))
+			return trust.Refuse(trust.Malformed, "summary names %.20q, which is not a province code",
+				string(p.Province))
 		}
 		if i > 0 && m.Provinces[i-1].Province >= p.Province {
 			return trust.Refuse(trust.Malformed, "summary is not in ascending order of province")
@@ -151,7 +152,8 @@ func (m *ExchangeRest) check() error { return checkHeads(m.Heads) }
 
 func checkReason(code, detail string) error {
 	if len(code) > maxCode || len(detail) > MaxDetail {
-		return trust.Refuse(trust.TooLarge, "reason of %d and %d bytes, want at most %d and %d", len(code), len(detail), maxCode, MaxDetail)
+		return trust.Refuse(trust.TooLarge, "reason of %d and %d bytes, want at most %d and %d",
+			len(code), len(detail), maxCode, MaxDetail)
 	}
 	for _, c := range []byte(code) {
 		if c != '-' && (c < 'a' || c > 'z') {

@@ -44,7 +44,10 @@ func (p Protocol) CheckServed(served []protocol.ID) error {
 	if newest == own {
 		return nil
 	}
-	return fmt.Errorf("the peer serves only version %d of this protocol, and this node version %d; install a newer release", newest, own)
+	return fmt.Errorf(
+		"the peer serves only version %d of this protocol, and this node version %d; install a newer release",
+		newest, own,
+	)
 }
 
 // The protocols. An incompatible change gets a new number.
@@ -57,6 +60,7 @@ var (
 	LogProtocol        = Protocol{"/hutong/log/1", 20 * time.Second, 4 * time.Second, 4, 16}
 	EvidenceProtocol   = Protocol{"/hutong/evidence/1", 20 * time.Second, 4 * time.Second, 2, 8}
 	SubjectKeyProtocol = Protocol{"/hutong/subject-key/1", 10 * time.Second, 4 * time.Second, 2, 8}
-	UseProtocol        = Protocol{"/hutong/use/1", 20 * time.Second, 15 * time.Second, 2, 8} // responds after a durable write
-	QueryProtocol      = Protocol{"/hutong/query/1", 8 * time.Second, 0, 544, 1088}
+	// responds after a durable write
+	UseProtocol   = Protocol{"/hutong/use/1", 20 * time.Second, 15 * time.Second, 2, 8}
+	QueryProtocol = Protocol{"/hutong/query/1", 8 * time.Second, 0, 544, 1088}
 )

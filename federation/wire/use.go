@@ -84,10 +84,15 @@ func (u *Use) Check() error {
 		return trust.Refuse(trust.Malformed, "result %d of a record of use, want 1 to 3", u.Result)
 	}
 	if u.Authority == "" || len(u.Authority) > maxAuthority || len(u.Requester) > maxAuthority || u.Subject.IsZero() {
-		return trust.Refuse(trust.Malformed, "record of use without an authority or a subject, or with codes of over %d bytes", maxAuthority)
+		return trust.Refuse(
+			trust.Malformed,
+			"record of use without an authority or a subject, or with codes of over %d bytes",
+			maxAuthority,
+		)
 	}
 	if len(u.Reasons) > MaxUseReasons {
-		return trust.Refuse(trust.TooLarge, "record of use with %d reasons, want at most %d", len(u.Reasons), MaxUseReasons)
+		return trust.Refuse(trust.TooLarge, "record of use with %d reasons, want at most %d",
+			len(u.Reasons), MaxUseReasons)
 	}
 	if len(u.Matter) > MaxUseText || len(u.Case) > MaxUseText {
 		return trust.Refuse(trust.TooLarge, "record of use with a matter or case of over %d bytes", MaxUseText)
@@ -109,7 +114,11 @@ func checkUseReason(code string) error {
 		ok = ok && (c == '-' || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'))
 	}
 	if !ok {
-		return trust.Refuse(trust.Malformed, "reason of a record of use: want 1 to %d lowercase letters, digits and hyphens", maxCode)
+		return trust.Refuse(
+			trust.Malformed,
+			"reason of a record of use: want 1 to %d lowercase letters, digits and hyphens",
+			maxCode,
+		)
 	}
 	return nil
 }
@@ -147,7 +156,8 @@ func (q *UseQuery) Check() error {
 		return trust.Refuse(trust.Malformed, "query for %d records of use, want 1 to %d", q.Limit, MaxUses)
 	}
 	if q.From < 0 || q.From > maxInteger || len(q.Authority) > maxAuthority {
-		return trust.Refuse(trust.Malformed, "query for records of use from time %d, with an authority of %d bytes", q.From, len(q.Authority))
+		return trust.Refuse(trust.Malformed, "query for records of use from time %d, with an authority of %d bytes",
+			q.From, len(q.Authority))
 	}
 	return checkProvince(q.Home)
 }

@@ -15,12 +15,15 @@ const (
 
 // PlainURL matches the addresses that a client takes from a list. It leaves no room for two parsers to see different hosts. Its groups
 // are the scheme and the host.
-var PlainURL = regexp.MustCompile(`^(https?)://([a-z0-9.-]+|\[[0-9a-f:]+\])(?::[0-9]{1,5})?(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)*$`)
+var PlainURL = regexp.MustCompile(
+	`^(https?)://([a-z0-9.-]+|\[[0-9a-f:]+\])(?::[0-9]{1,5})?(?:/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)*$`,
+)
 
 // An AddressList is the response to GET /v1/addresses (docs/formats/addresses.md). It is not signed.
 type AddressList struct {
-	Self      Responder  `json:"self"`
-	Expires   trust.Time `json:"expires,omitzero"` // of Addresses; a mirror passes it on unchanged; absent if it has no list
+	Self Responder `json:"self"`
+	// of Addresses; a mirror passes it on unchanged; absent if it has no list
+	Expires   trust.Time `json:"expires,omitzero"`
 	Addresses []Address  `json:"addresses"`
 }
 

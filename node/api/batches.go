@@ -43,22 +43,31 @@ type Events struct {
 // An Event is one change of status. Exactly one of Handle, Identifier, File, Seal and Subject must be set. An affirmation may also have the
 // Identifier of its licence. Only Identifier and File imply further events.
 type Event struct {
-	Kind        string         `json:"kind,omitzero"`        // credential, certificate, seal, issuance, file or affirmation; default: seal with Seal, file with File, otherwise credential
-	Handle      string         `json:"handle,omitzero"`      // 32 hexadecimal digits: the credential's status handle
-	Identifier  string         `json:"identifier,omitzero"`  // 证照标识; converted to a subject and never stored
-	LocalNumber string         `json:"localNumber,omitzero"` // beside a 证照标识: the province's own number of the licence, which gets the same status
-	File        trust.Digest   `json:"file,omitzero"`        // SM3 of a signed range of a sealed file; converted to a subject and never stored
-	Seal        *SealName      `json:"seal,omitzero"`        // converted to a subject
-	Subject     *trust.Subject `json:"subject,omitzero"`     // 64 hexadecimal digits
-	Status      string         `json:"status"`               // English word, Chinese word or certState code; of a seal also lost, 挂失, 停用 or ended
-	Reason      string         `json:"reason,omitzero"`
-	SourceCode  string         `json:"sourceCode,omitzero"`
-	Effective   *trust.Time    `json:"effective,omitzero"` // default: when the cluster signs it
-	Expires     trust.Time     `json:"expires,omitzero"`
-	Predecessor *Link          `json:"predecessor,omitzero"`
-	Successor   *Link          `json:"successor,omitzero"`
-	Corrects    *Position      `json:"corrects,omitzero"`
-	Licence     *trust.Subject `json:"licence,omitzero"` // of an affirmation: the subject of the licence that the file shows
+	// credential, certificate, seal, issuance, file or affirmation; default: seal with Seal, file with File, otherwise credential
+	Kind string `json:"kind,omitzero"`
+	// 32 hexadecimal digits: the credential's status handle
+	Handle string `json:"handle,omitzero"`
+	// 证照标识; converted to a subject and never stored
+	Identifier string `json:"identifier,omitzero"`
+	// beside a 证照标识: the province's own number of the licence, which gets the same status
+	LocalNumber string `json:"localNumber,omitzero"`
+	// SM3 of a signed range of a sealed file; converted to a subject and never stored
+	File trust.Digest `json:"file,omitzero"`
+	// converted to a subject
+	Seal *SealName `json:"seal,omitzero"`
+	// 64 hexadecimal digits
+	Subject *trust.Subject `json:"subject,omitzero"`
+	// English word, Chinese word or certState code; of a seal also lost, 挂失, 停用 or ended
+	Status      string      `json:"status"`
+	Reason      string      `json:"reason,omitzero"`
+	SourceCode  string      `json:"sourceCode,omitzero"`
+	Effective   *trust.Time `json:"effective,omitzero"` // default: when the cluster signs it
+	Expires     trust.Time  `json:"expires,omitzero"`
+	Predecessor *Link       `json:"predecessor,omitzero"`
+	Successor   *Link       `json:"successor,omitzero"`
+	Corrects    *Position   `json:"corrects,omitzero"`
+	// of an affirmation: the subject of the licence that the file shows
+	Licence *trust.Subject `json:"licence,omitzero"`
 }
 
 // A SealName names an electronic seal (电子印章).

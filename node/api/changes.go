@@ -7,19 +7,28 @@ import (
 
 // An AuthorityProfile tells how the calling authority changes statuses.
 type AuthorityProfile struct {
-	Province      trust.Province `json:"province"`
-	Authority     string         `json:"authority"`
-	Name          string         `json:"name,omitzero"` // of its last anchor; absent if the trust list has none
-	Operated      bool           `json:"operated"`      // the cluster signs its events
-	SecondOfficer bool           `json:"secondOfficer"` // the trust list requires approval of final and of many changes
-	SealMaker     bool           `json:"sealMaker"`     // it has an anchor with that role, so its events about seals reach the licences of others
-	LastBatch     uint64         `json:"lastBatch"`     // number of its last batch that counts; 0: none
+	Province  trust.Province `json:"province"`
+	Authority string         `json:"authority"`
+	// of its last anchor; absent if the trust list has none
+	Name string `json:"name,omitzero"`
+	// the cluster signs its events
+	Operated bool `json:"operated"`
+	// the trust list requires approval of final and of many changes
+	SecondOfficer bool `json:"secondOfficer"`
+	// it has an anchor with that role, so its events about seals reach the licences of others
+	SealMaker bool `json:"sealMaker"`
+	// number of its last batch that counts; 0: none
+	LastBatch uint64 `json:"lastBatch"`
 
 	// The other fields are absent unless the trust list has its heartbeat interval.
-	Interval   uint32     `json:"interval,omitzero"`   // seconds that its latest heartbeat may be old; send one at least three times as often
-	Generation uint64     `json:"generation,omitzero"` // for the next heartbeat; if it changes, the log may have lost changes of the authority
-	AsOf       trust.Time `json:"asOf,omitzero"`       // time of its latest heartbeat that counts
-	Overdue    bool       `json:"overdue,omitzero"`    // no credential of the authority is valid until its next heartbeat
+	// seconds that its latest heartbeat may be old; send one at least three times as often
+	Interval uint32 `json:"interval,omitzero"`
+	// for the next heartbeat; if it changes, the log may have lost changes of the authority
+	Generation uint64 `json:"generation,omitzero"`
+	// time of its latest heartbeat that counts
+	AsOf trust.Time `json:"asOf,omitzero"`
+	// no credential of the authority is valid until its next heartbeat
+	Overdue bool `json:"overdue,omitzero"`
 }
 
 // An IssuerHeartbeat states that the log has every change that the authority's source had at some time.
@@ -33,26 +42,36 @@ const EnvelopeType = "application/vnd.dsse.envelope.v1+json"
 
 // An EventPreview tells what one event would do if it were appended now, alone.
 type EventPreview struct {
-	Fault    string           `json:"fault,omitzero"` // why it would be rejected; the other fields are then absent
-	Subject  trust.Subject    `json:"subject,omitzero"`
-	Status   statuslog.Status `json:"status,omitzero"`   // in force afterwards; not the event's if another event prevails
-	Logged   bool             `json:"logged,omitzero"`   // the authority has already stated this status with this effective time
-	Approval bool             `json:"approval,omitzero"` // it must be sent as a proposal, by its kind or by the number of events
-	Implied  int              `json:"implied,omitzero"`  // number of further events, about lower versions and other names
-	Warnings []string         `json:"warnings,omitzero"` // as in a receipt
+	Fault   string        `json:"fault,omitzero"` // why it would be rejected; the other fields are then absent
+	Subject trust.Subject `json:"subject,omitzero"`
+	// in force afterwards; not the event's if another event prevails
+	Status statuslog.Status `json:"status,omitzero"`
+	// the authority has already stated this status with this effective time
+	Logged bool `json:"logged,omitzero"`
+	// it must be sent as a proposal, by its kind or by the number of events
+	Approval bool `json:"approval,omitzero"`
+	// number of further events, about lower versions and other names
+	Implied int `json:"implied,omitzero"`
+	// as in a receipt
+	Warnings []string `json:"warnings,omitzero"`
 }
 
 // A Proposal is a change of status that one officer proposes and another approves.
 type Proposal struct {
-	ID       trust.Digest `json:"id"`
-	Stage    string       `json:"stage"` // pending, approved (approve again to finish), recorded, rejected, outdated or expired
-	Proposer string       `json:"proposer"`
-	Proposed trust.Time   `json:"proposed"`
-	Own      bool         `json:"own"` // the caller is the proposer
-	Decider  string       `json:"decider,omitzero"`
-	Decided  trust.Time   `json:"decided,omitzero"`
-	Count    uint32       `json:"count"`             // number of events
-	Events   []Event      `json:"events"`            // only the first in a list of proposals, and once recorded, rejected or outdated
-	Position *uint64      `json:"position,omitzero"` // in the status log, once recorded
-	Warnings []string     `json:"warnings,omitzero"` // as in a receipt; only in the response to the proposer
+	ID trust.Digest `json:"id"`
+	// pending, approved (approve again to finish), recorded, rejected, outdated or expired
+	Stage    string     `json:"stage"`
+	Proposer string     `json:"proposer"`
+	Proposed trust.Time `json:"proposed"`
+	Own      bool       `json:"own"` // the caller is the proposer
+	Decider  string     `json:"decider,omitzero"`
+	Decided  trust.Time `json:"decided,omitzero"`
+	// number of events
+	Count uint32 `json:"count"`
+	// only the first in a list of proposals, and once recorded, rejected or outdated
+	Events []Event `json:"events"`
+	// in the status log, once recorded
+	Position *uint64 `json:"position,omitzero"`
+	// as in a receipt; only in the response to the proposer
+	Warnings []string `json:"warnings,omitzero"`
 }

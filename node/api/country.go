@@ -67,8 +67,10 @@ type Member struct {
 	Name     Sentence          `json:"name"`
 	Local    bool              `json:"local,omitzero"` // it is the node's own province
 	Standing registry.Standing `json:"standing"`
-	Level    Level             `json:"level"` // the highest of what is due for it; LevelUnknown if the node cannot judge it
-	State    Sentence          `json:"state"` // a word or two, such as "compromised"
+	// the highest of what is due for it; LevelUnknown if the node cannot judge it
+	Level Level `json:"level"`
+	// a word or two, such as "compromised"
+	State Sentence `json:"state"`
 
 	// NationalList is the number of the list that its newest head names; 0 without a head.
 	NationalList uint64 `json:"nationalList"`
@@ -79,7 +81,8 @@ type Member struct {
 	// FormatVersion is the newest version that all its nodes and mirrors that were heard from can read; 0 if unknown.
 	FormatVersion uint64 `json:"formatVersion"`
 
-	TrustList      uint64           `json:"trustList"` // number; 0 if the node has none, and the counts below are then unknown
+	// number; 0 if the node has none, and the counts below are then unknown
+	TrustList      uint64           `json:"trustList"`
 	TrustListUntil trust.Time       `json:"trustListUntil,omitzero"`
 	Anchors        int              `json:"anchors"` // that count
 	Authorities    AuthorityCounts  `json:"authorities"`
@@ -88,11 +91,15 @@ type Member struct {
 
 // AuthorityCounts counts the authorities of a member that may issue. Log and None add up to Total.
 type AuthorityCounts struct {
-	Total    int        `json:"total"`
-	Log      int        `json:"log"`     // their revocations reach the status log
-	None     int        `json:"none"`    // verdicts miss their revocations
-	Overdue  int        `json:"overdue"` // their heartbeat is overdue
-	Ending   int        `json:"ending"`  // their last certificate, or a CA above it, expires within 30 days or has just expired
+	Total int `json:"total"`
+	// their revocations reach the status log
+	Log int `json:"log"`
+	// verdicts miss their revocations
+	None int `json:"none"`
+	// their heartbeat is overdue
+	Overdue int `json:"overdue"`
+	// their last certificate, or a CA above it, expires within 30 days or has just expired
+	Ending   int        `json:"ending"`
 	FirstEnd trust.Time `json:"firstEnd,omitzero"`
 }
 

@@ -39,7 +39,11 @@ func ExampleSigner_Sign() {
 	// a real program loads a key whose certificate the operator has enrolled
 	key := trusttest.NewKey()
 	now := time.Now()
-	template := certs.Template{CommonName: "counter 7", NotBefore: trust.TimeOf(now), NotAfter: trust.TimeOf(now.AddDate(1, 0, 0))}
+	template := certs.Template{
+		CommonName: "counter 7",
+		NotBefore:  trust.TimeOf(now),
+		NotAfter:   trust.TimeOf(now.AddDate(1, 0, 0)),
+	}
 	certificate := trusttest.Must(certs.Parse(trusttest.Must(certs.SelfSigned(rand.Reader, template, key))))
 	signer := api.Signer{Certificate: certificate, Key: key, Audience: "310000"}
 

@@ -7,11 +7,13 @@ import (
 
 // A FederationState reports the exchange with every province of the national list. Only operators see the fields about peers.
 type FederationState struct {
-	Province  trust.Province       `json:"province"`
-	Reads     int                  `json:"formatVersion"` // newest format version that this node supports
-	National  *NationalState       `json:"nationalList,omitzero"`
-	Contested bool                 `json:"contested"`      // the keys that signed a fork can still sign national lists
-	Forks     []uint64             `json:"forks,omitzero"` // the numbers at which the national list is proven to have forked
+	Province trust.Province `json:"province"`
+	Reads    int            `json:"formatVersion"` // newest format version that this node supports
+	National *NationalState `json:"nationalList,omitzero"`
+	// the keys that signed a fork can still sign national lists
+	Contested bool `json:"contested"`
+	// the numbers at which the national list is proven to have forked
+	Forks     []uint64             `json:"forks,omitzero"`
 	Provinces []FederationProvince `json:"provinces"`
 }
 
@@ -27,18 +29,24 @@ type FederationProvince struct {
 	Sequence   uint64            `json:"sequence"` // sequence of the accepted head; 0 if none
 	AgeSeconds int64             `json:"ageSeconds"`
 	// HeadLag and LogLag count the heads and leaves by which this node trails the highest validly signed head it has seen.
-	HeadLag      uint64            `json:"headLag"`
-	LogLag       uint64            `json:"logLag"`
-	Log          LogState          `json:"log"`
-	Equivocation string            `json:"equivocation,omitzero"`
-	Diverged     bool              `json:"diverged"`          // this cluster's log differs from the one that the national list names
-	Shrunk       string            `json:"shrunk,omitzero"`   // entries of an earlier trust list that the current one omits
-	Refused      []RefusedAnchor   `json:"refusedAnchors"`    // rejected anchors
-	Ending       []EndingAnchor    `json:"endingAnchors"`     // anchors whose certificates expire within 30 days or have expired
-	NotCovered   int               `json:"notCovered"`        // number of anchors whose status changes no log records
-	Refusals     map[string]uint64 `json:"refusals,omitzero"` // rejections of its data since this node started, by reason
-	LastError    string            `json:"lastError,omitzero"`
-	LastErrorAt  trust.Time        `json:"lastErrorAt,omitzero"`
+	HeadLag      uint64   `json:"headLag"`
+	LogLag       uint64   `json:"logLag"`
+	Log          LogState `json:"log"`
+	Equivocation string   `json:"equivocation,omitzero"`
+	// this cluster's log differs from the one that the national list names
+	Diverged bool `json:"diverged"`
+	// entries of an earlier trust list that the current one omits
+	Shrunk string `json:"shrunk,omitzero"`
+	// rejected anchors
+	Refused []RefusedAnchor `json:"refusedAnchors"`
+	// anchors whose certificates expire within 30 days or have expired
+	Ending []EndingAnchor `json:"endingAnchors"`
+	// number of anchors whose status changes no log records
+	NotCovered int `json:"notCovered"`
+	// rejections of its data since this node started, by reason
+	Refusals    map[string]uint64 `json:"refusals,omitzero"`
+	LastError   string            `json:"lastError,omitzero"`
+	LastErrorAt trust.Time        `json:"lastErrorAt,omitzero"`
 
 	// NationalList is the number of the national list that its head names, or 0. Holds compares that list with this node's.
 	NationalList uint64                  `json:"nationalList"`

@@ -21,11 +21,16 @@ type WarningKind string
 
 // The kinds of warning, the worst first.
 const (
-	WarnForeignName WarningKind = "foreign-name" // an anchor has the name or code of another province's authority, or of a ministry
-	WarnBackdated   WarningKind = "backdated"    // a grant begins long before its publication
-	WarnClosedKey   WarningKind = "closed-key"   // a key is closed for a time or for log positions that had already passed
-	WarnRevocations WarningKind = "revocations"  // many more revocations than in the past
-	WarnUnexamined  WarningKind = "unexamined"   // a member publishes faster than the node examines it
+	// an anchor has the name or code of another province's authority, or of a ministry
+	WarnForeignName WarningKind = "foreign-name"
+	// a grant begins long before its publication
+	WarnBackdated WarningKind = "backdated"
+	// a key is closed for a time or for log positions that had already passed
+	WarnClosedKey WarningKind = "closed-key"
+	// many more revocations than in the past
+	WarnRevocations WarningKind = "revocations"
+	// a member publishes faster than the node examines it
+	WarnUnexamined WarningKind = "unexamined"
 )
 
 // A ChangeWarning is one thing that looks wrong. It changes no verdict.
@@ -33,12 +38,18 @@ type ChangeWarning struct {
 	Province trust.Province `json:"province"`
 	Name     Sentence       `json:"name"` // of the member
 	Kind     WarningKind    `json:"kind"`
-	Time     trust.Time     `json:"time"`            // when this node noticed it
-	List     uint64         `json:"list,omitzero"`   // version of the trust list that brought it; absent for revocations
-	Text     Sentence       `json:"text"`            // without the member's name
-	More     int            `json:"more,omitzero"`   // further warnings of this kind that are only counted
-	Recent   bool           `json:"recent,omitzero"` // it is less than seven days old
-	Before   *RollbackPoint `json:"before,omitzero"` // absent for revocations, and for the first list of an epoch
+	// when this node noticed it
+	Time trust.Time `json:"time"`
+	// version of the trust list that brought it; absent for revocations
+	List uint64 `json:"list,omitzero"`
+	// without the member's name
+	Text Sentence `json:"text"`
+	// further warnings of this kind that are only counted
+	More int `json:"more,omitzero"`
+	// it is less than seven days old
+	Recent bool `json:"recent,omitzero"`
+	// absent for revocations, and for the first list of an epoch
+	Before *RollbackPoint `json:"before,omitzero"`
 }
 
 // A HistoryEntry is one trust list of a member, compared with the one that this cluster had before.
@@ -48,12 +59,18 @@ type HistoryEntry struct {
 	Epoch    uint64         `json:"epoch"`
 	List     uint64         `json:"list"` // its version
 	Digest   trust.Digest   `json:"digest"`
-	Time     trust.Time     `json:"time"`              // of the first head with it that this cluster had
-	Title    Sentence       `json:"title"`             // without the member's name; also says whether versions were skipped
-	Skipped  uint64         `json:"skipped,omitzero"`  // versions before it that this cluster never had; their changes are in this entry
-	Warnings int            `json:"warnings,omitzero"` // how many it caused
-	Lines    []Sentence     `json:"lines"`             // the changes, the dangerous ones first; many similar ones are counted
-	Before   *RollbackPoint `json:"before,omitzero"`   // as in ChangeWarning
+	// of the first head with it that this cluster had
+	Time trust.Time `json:"time"`
+	// without the member's name; also says whether versions were skipped
+	Title Sentence `json:"title"`
+	// versions before it that this cluster never had; their changes are in this entry
+	Skipped uint64 `json:"skipped,omitzero"`
+	// how many it caused
+	Warnings int `json:"warnings,omitzero"`
+	// the changes, the dangerous ones first; many similar ones are counted
+	Lines []Sentence `json:"lines"`
+	// as in ChangeWarning
+	Before *RollbackPoint `json:"before,omitzero"`
 }
 
 // A RollbackPoint is the last head before a change. `hutong national compromised --head DIGEST` drops everything after it.

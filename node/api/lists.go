@@ -19,9 +19,11 @@ type ListHistory struct {
 
 // A PackRequest selects the content of an offline pack.
 type PackRequest struct {
-	Provinces    []PackChoice   `json:"provinces"`
-	NationalList uint64         `json:"nationalList,omitzero"` // sequence of the national list that the client trusts; the pack continues it
-	Have         []trust.Digest `json:"have,omitzero"`         // digests of the parts that the client has; the answer leaves them out
+	Provinces []PackChoice `json:"provinces"`
+	// sequence of the national list that the client trusts; the pack continues it
+	NationalList uint64 `json:"nationalList,omitzero"`
+	// digests of the parts that the client has; the answer leaves them out
+	Have []trust.Digest `json:"have,omitzero"`
 }
 
 // A PackChoice selects a province for an offline pack.

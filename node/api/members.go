@@ -53,8 +53,10 @@ type MemberChange struct {
 	ID    string `json:"id"`             // for transfer-leader, empty selects the most up-to-date node
 	Force bool   `json:"force,omitzero"` // proceed even if the node is behind or no majority would remain reachable
 
-	LoseRecords bool   `json:"loseRecords,omitzero"` // for remove: proceed even if only the node has some records of use
-	Address     string `json:"address,omitzero"`     // for move: the new host:port of its Raft traffic
+	// for remove: proceed even if only the node has some records of use
+	LoseRecords bool `json:"loseRecords,omitzero"`
+	// for move: the new host:port of its Raft traffic
+	Address string `json:"address,omitzero"`
 }
 
 // A LossAcknowledgement acknowledges the report of the recovery that ended at Finished.

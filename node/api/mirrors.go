@@ -15,7 +15,10 @@ const (
 
 // HasCredential reports whether r claims a token, a signature, a session or a certificate. It checks none.
 func HasCredential(r *http.Request) bool {
-	return r.Header.Get("Authorization") != "" || Signed(r) || r.Header.Get(SessionHeader) != "" || r.Header.Get(LoginHeader) != ""
+	return r.Header.Get("Authorization") != "" ||
+		Signed(r) ||
+		r.Header.Get(SessionHeader) != "" ||
+		r.Header.Get(LoginHeader) != ""
 }
 
 // A MirrorReport is what a mirror regularly tells a home node. The node computes the lag, so the mirror's clock does not matter.

@@ -10,18 +10,27 @@ import (
 
 // A NodeState reports one node's view of the registry and how fresh it is.
 type NodeState struct {
-	Kind       string         `json:"kind"`            // KindNode or KindMirror
-	Mirror     *MirrorState   `json:"mirror,omitzero"` // present on a mirror
-	Node       string         `json:"node"`
-	Province   trust.Province `json:"province,omitzero"`   // a mirror may have none
-	Leader     string         `json:"leader,omitzero"`     // node id; absent if unknown
-	Leading    bool           `json:"leading"`             // this node is the leader
-	Applied    uint64         `json:"applied"`             // index of the last applied command
-	Connected  int            `json:"connected"`           // number of responding peers
-	Recovering string         `json:"recovering,omitzero"` // why the cluster may lack data that it published; it rejects events meanwhile
-	Split      string         `json:"split,omitzero"`      // how the nodes disagree without a majority; writes and verdicts are suspended meanwhile
-	Excluded   string         `json:"excluded,omitzero"`   // which members want this node excluded, and why
-	Clock      string         `json:"clock,omitzero"`      // why this node's clock is in doubt
+	Kind   string       `json:"kind"`            // KindNode or KindMirror
+	Mirror *MirrorState `json:"mirror,omitzero"` // present on a mirror
+	Node   string       `json:"node"`
+	// a mirror may have none
+	Province trust.Province `json:"province,omitzero"`
+	// node id; absent if unknown
+	Leader string `json:"leader,omitzero"`
+	// this node is the leader
+	Leading bool `json:"leading"`
+	// index of the last applied command
+	Applied uint64 `json:"applied"`
+	// number of responding peers
+	Connected int `json:"connected"`
+	// why the cluster may lack data that it published; it rejects events meanwhile
+	Recovering string `json:"recovering,omitzero"`
+	// how the nodes disagree without a majority; writes and verdicts are suspended meanwhile
+	Split string `json:"split,omitzero"`
+	// which members want this node excluded, and why
+	Excluded string `json:"excluded,omitzero"`
+	// why this node's clock is in doubt
+	Clock string `json:"clock,omitzero"`
 	// Loss is present from the end of a recovery until an operator acknowledges its report.
 	Loss *LossPeriod `json:"loss,omitzero"`
 	// Warnings describe problems that need an operator but leave the node ready.
@@ -66,18 +75,26 @@ const NodeOnly = "node-only"
 
 // A MirrorState reports where a mirror's data comes from and how old it is.
 type MirrorState struct {
-	Upstream    string     `json:"upstream,omitzero"`    // the one in use
-	LastContact trust.Time `json:"lastContact,omitzero"` // absent if no upstream has answered since the start
-	LastError   string     `json:"lastError,omitzero"`   // why the mirror is not following; absent while it is
-	AsOf        trust.Time `json:"asOf,omitzero"`        // time of the newest signed head of any province; absent without data
-	AgeSeconds  int64      `json:"ageSeconds"`           // of AsOf
-	Home        bool       `json:"home,omitzero"`        // it has home nodes, to which it passes queries and sign-ins
-	CatchingUp  bool       `json:"catchingUp,omitzero"`  // the mirror has never had all data, and gives no verdicts yet
+	// the one in use
+	Upstream string `json:"upstream,omitzero"`
+	// absent if no upstream has answered since the start
+	LastContact trust.Time `json:"lastContact,omitzero"`
+	// why the mirror is not following; absent while it is
+	LastError string `json:"lastError,omitzero"`
+	// time of the newest signed head of any province; absent without data
+	AsOf trust.Time `json:"asOf,omitzero"`
+	// of AsOf
+	AgeSeconds int64 `json:"ageSeconds"`
+	// it has home nodes, to which it passes queries and sign-ins
+	Home bool `json:"home,omitzero"`
+	// the mirror has never had all data, and gives no verdicts yet
+	CatchingUp bool `json:"catchingUp,omitzero"`
 }
 
 // A DeadlineState reports when an item expires.
 type DeadlineState struct {
-	What     string         `json:"what"` // national-list, trust-list, head, anchor, cluster-certificate, cluster-ca or tlcp-certificate
+	// national-list, trust-list, head, anchor, cluster-certificate, cluster-ca or tlcp-certificate
+	What     string         `json:"what"`
 	Province trust.Province `json:"province,omitzero"`
 	Until    trust.Time     `json:"until"`
 	Due      bool           `json:"due"` // less than a third of its lifetime remains
@@ -105,29 +122,32 @@ type NationalState struct {
 
 // A ProvinceState summarizes this node's data of one province.
 type ProvinceState struct {
-	Province   trust.Province     `json:"province"`
-	NameZH     string             `json:"nameZh"`
-	NameEN     string             `json:"nameEn"`
-	Status     string             `json:"status"` // status in the national list
-	Local      bool               `json:"local"`  // this cluster signs its heads
-	Freshness  string             `json:"freshness"`
-	Oldest     string             `json:"oldest,omitzero"` // the part of its data that is no longer fresh
-	Epoch      uint64             `json:"epoch"`
-	Sequence   uint64             `json:"sequence"` // sequence of the accepted head; 0 if none
-	Issued     trust.Time         `json:"issued,omitzero"`
-	AgeSeconds int64              `json:"ageSeconds"`
-	List       uint64             `json:"trustList"` // number of the trust list; 0 if none
-	ListDigest trust.Digest       `json:"trustListDigest,omitzero"`
-	Anchors    int                `json:"anchors"`
-	Refused    []RefusedAnchor    `json:"refusedAnchors"`
-	Log        LogState           `json:"log"`
-	Evidence   string             `json:"equivocation,omitzero"` // why the province is disputed
-	Diverged   bool               `json:"diverged,omitzero"`     // this cluster's log differs from the one that the national list names
-	Shrunk     string             `json:"shrunk,omitzero"`       // entries of an earlier trust list that the current one omits
-	Source     string             `json:"source,omitzero"`
-	LastError  string             `json:"lastError,omitzero"`
-	CatchUp    *CatchUp           `json:"catchUp,omitzero"` // while this node fetches the log
-	Overdue    []OverdueAuthority `json:"overdue,omitzero"` // only if Local
+	Province   trust.Province  `json:"province"`
+	NameZH     string          `json:"nameZh"`
+	NameEN     string          `json:"nameEn"`
+	Status     string          `json:"status"` // status in the national list
+	Local      bool            `json:"local"`  // this cluster signs its heads
+	Freshness  string          `json:"freshness"`
+	Oldest     string          `json:"oldest,omitzero"` // the part of its data that is no longer fresh
+	Epoch      uint64          `json:"epoch"`
+	Sequence   uint64          `json:"sequence"` // sequence of the accepted head; 0 if none
+	Issued     trust.Time      `json:"issued,omitzero"`
+	AgeSeconds int64           `json:"ageSeconds"`
+	List       uint64          `json:"trustList"` // number of the trust list; 0 if none
+	ListDigest trust.Digest    `json:"trustListDigest,omitzero"`
+	Anchors    int             `json:"anchors"`
+	Refused    []RefusedAnchor `json:"refusedAnchors"`
+	Log        LogState        `json:"log"`
+	// why the province is disputed
+	Evidence string `json:"equivocation,omitzero"`
+	// this cluster's log differs from the one that the national list names
+	Diverged bool `json:"diverged,omitzero"`
+	// entries of an earlier trust list that the current one omits
+	Shrunk    string             `json:"shrunk,omitzero"`
+	Source    string             `json:"source,omitzero"`
+	LastError string             `json:"lastError,omitzero"`
+	CatchUp   *CatchUp           `json:"catchUp,omitzero"` // while this node fetches the log
+	Overdue   []OverdueAuthority `json:"overdue,omitzero"` // only if Local
 
 	// NationalList is the number of the national list that its head names, or 0. Holds compares that list with this node's.
 	NationalList uint64                  `json:"nationalList"`

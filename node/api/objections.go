@@ -43,22 +43,26 @@ type ObjectionStep struct {
 
 // An Objection is an objection as one caller sees it.
 type Objection struct {
-	ID              trust.Digest     `json:"id"`
-	From            trust.Province   `json:"from"`
-	Filer           string           `json:"filer"` // 统一社会信用代码, or holders for a holder platform
-	Home            trust.Province   `json:"home"`
-	Issuer          string           `json:"issuer"`
-	Claim           Complaint        `json:"claim"`
-	State           ObjectionState   `json:"state"`
-	ZH              string           `json:"zh"`
-	EN              string           `json:"en"`
-	Steps           []ObjectionStep  `json:"steps"`
-	Due             trust.Time       `json:"due,omitzero"` // the last second for the next step
-	Overdue         bool             `json:"overdue"`
-	HolidaysUnknown bool             `json:"holidaysUnknown,omitzero"` // Due counts holidays as working days, because the calendar lacks that year
-	Reason          string           `json:"reason,omitzero"`          // why the last exchange with the home province failed
-	FlagPending     bool             `json:"flagPending,omitzero"`     // at home: the status log has yet to follow the state
-	Next            []ObjectionState `json:"next"`                     // the states that the caller may choose
+	ID      trust.Digest    `json:"id"`
+	From    trust.Province  `json:"from"`
+	Filer   string          `json:"filer"` // 统一社会信用代码, or holders for a holder platform
+	Home    trust.Province  `json:"home"`
+	Issuer  string          `json:"issuer"`
+	Claim   Complaint       `json:"claim"`
+	State   ObjectionState  `json:"state"`
+	ZH      string          `json:"zh"`
+	EN      string          `json:"en"`
+	Steps   []ObjectionStep `json:"steps"`
+	Due     trust.Time      `json:"due,omitzero"` // the last second for the next step
+	Overdue bool            `json:"overdue"`
+	// Due counts holidays as working days, because the calendar lacks that year
+	HolidaysUnknown bool `json:"holidaysUnknown,omitzero"`
+	// why the last exchange with the home province failed
+	Reason string `json:"reason,omitzero"`
+	// at home: the status log has yet to follow the state
+	FlagPending bool `json:"flagPending,omitzero"`
+	// the states that the caller may choose
+	Next []ObjectionState `json:"next"`
 }
 
 // An ObjectionPage is a part of a caller's objections, newest first.

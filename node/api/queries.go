@@ -8,23 +8,37 @@ import (
 
 // A Query asks the home province of a credential. docs/integrate/services.md lists the members that each operation needs.
 type Query struct {
-	Operation   query.Operation      `json:"operation"`         // status, compare, search, info, copy or consent
-	Province    trust.Province       `json:"province,omitzero"` // default: the one that lists the identifier's issuer; without identifier the node's
-	Purpose     string               `json:"purpose,omitzero"`  // at most 200 characters
-	Clerk       string               `json:"clerk,omitzero"`    // the requester's reference to its clerk
-	Matter      query.Matter         `json:"matter,omitzero"`   // some stores demand it
-	Case        string               `json:"case,omitzero"`     // the requester's number of the case (办件编号)
-	HolderCode  string               `json:"holderCode,omitzero"`
-	Identifier  string               `json:"identifier,omitzero"`  // 证照标识
-	Type        string               `json:"type,omitzero"`        // 证照类型代码
-	LocalNumber string               `json:"localNumber,omitzero"` // the home province's own number, in place of identifier; needs type, and province or issuer
-	Issuer      string               `json:"issuer,omitzero"`      // with localNumber: the issuer's credit code; needed with a holder's code
-	Holder      query.Holder         `json:"holder,omitzero"`
-	Wanted      []string             `json:"wanted,omitempty"` // info: long names of GB/T 36903; default: all
-	Fields      map[string]string    `json:"fields,omitempty"` // compare
-	Format      string               `json:"format,omitzero"`  // copy: ofd (default) or pdf
-	Until       trust.Time           `json:"until,omitzero"`   // copy: the expiry; default in 30 days; the home province may shorten it
-	Consent     query.ConsentRequest `json:"consent,omitzero"`
+	// status, compare, search, info, copy or consent
+	Operation query.Operation `json:"operation"`
+	// default: the one that lists the identifier's issuer; without identifier the node's
+	Province trust.Province `json:"province,omitzero"`
+	// at most 200 characters
+	Purpose string `json:"purpose,omitzero"`
+	// the requester's reference to its clerk
+	Clerk string `json:"clerk,omitzero"`
+	// some stores demand it
+	Matter query.Matter `json:"matter,omitzero"`
+	// the requester's number of the case (办件编号)
+	Case       string `json:"case,omitzero"`
+	HolderCode string `json:"holderCode,omitzero"`
+	// 证照标识
+	Identifier string `json:"identifier,omitzero"`
+	// 证照类型代码
+	Type string `json:"type,omitzero"`
+	// the home province's own number, in place of identifier; needs type, and province or issuer
+	LocalNumber string `json:"localNumber,omitzero"`
+	// with localNumber: the issuer's credit code; needed with a holder's code
+	Issuer string       `json:"issuer,omitzero"`
+	Holder query.Holder `json:"holder,omitzero"`
+	// info: long names of GB/T 36903; default: all
+	Wanted []string `json:"wanted,omitempty"`
+	// compare
+	Fields map[string]string `json:"fields,omitempty"`
+	// copy: ofd (default) or pdf
+	Format string `json:"format,omitzero"`
+	// copy: the expiry; default in 30 days; the home province may shorten it
+	Until   trust.Time           `json:"until,omitzero"`
+	Consent query.ConsentRequest `json:"consent,omitzero"`
 }
 
 // An IdentityCheck asks whether a name and a number belong together.
@@ -41,13 +55,17 @@ type IdentityCheck struct {
 
 // An Answer is the result of a query. Refusals and failures also have the HTTP status 200.
 type Answer struct {
-	ID      string              `json:"id"`      // the query's number, as on a copy and in the record of use
-	Outcome query.Outcome       `json:"outcome"` // answered, not-found, not-allowed, not-provided, malformed, limited or try-later
-	Reason  string              `json:"reason,omitzero"`
-	ZH      string              `json:"zh"`
-	EN      string              `json:"en"`
-	Status  string              `json:"status,omitzero"` // active, not-yet-valid, suspended, expired, revoked or unknown
-	Match   query.Match         `json:"match,omitzero"`  // same, different, not-found or cannot-tell
+	// the query's number, as on a copy and in the record of use
+	ID string `json:"id"`
+	// answered, not-found, not-allowed, not-provided, malformed, limited or try-later
+	Outcome query.Outcome `json:"outcome"`
+	Reason  string        `json:"reason,omitzero"`
+	ZH      string        `json:"zh"`
+	EN      string        `json:"en"`
+	// active, not-yet-valid, suspended, expired, revoked or unknown
+	Status string `json:"status,omitzero"`
+	// same, different, not-found or cannot-tell
+	Match   query.Match         `json:"match,omitzero"`
 	Found   []query.Found       `json:"found,omitempty"`
 	Fields  map[string]string   `json:"fields,omitempty"`
 	Format  string              `json:"format,omitzero"`

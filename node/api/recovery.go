@@ -4,13 +4,19 @@ import "github.com/hutong-project/hutong/trust"
 
 // A Recovered tells a mirror how much of its own data a recovering cluster has. The mirror answers with a MirrorCopy if it has more.
 type Recovered struct {
-	Province     trust.Province `json:"province"`
-	NationalList uint64         `json:"nationalList"`       // number of the list in force; 0 without one
-	Epoch        uint64         `json:"epoch"`              // in that list; 0 if no head can be taken, as after a compromise
-	Head         uint64         `json:"head"`               // sequence of the last head of that epoch; 0 without one
-	TrustList    trust.Digest   `json:"trustList,omitzero"` // of the stored list
-	Leaves       uint64         `json:"leaves"`             // index of the next leaf that the cluster needs
-	Pinned       uint64         `json:"pinned,omitzero"`    // size of the log that the national list pins, while the cluster has less
+	Province trust.Province `json:"province"`
+	// number of the list in force; 0 without one
+	NationalList uint64 `json:"nationalList"`
+	// in that list; 0 if no head can be taken, as after a compromise
+	Epoch uint64 `json:"epoch"`
+	// sequence of the last head of that epoch; 0 without one
+	Head uint64 `json:"head"`
+	// of the stored list
+	TrustList trust.Digest `json:"trustList,omitzero"`
+	// index of the next leaf that the cluster needs
+	Leaves uint64 `json:"leaves"`
+	// size of the log that the national list pins, while the cluster has less
+	Pinned uint64 `json:"pinned,omitzero"`
 }
 
 // Lacks reports whether the cluster would take a head of its province.

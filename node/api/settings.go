@@ -10,10 +10,14 @@ import (
 
 // A SettingsStamp names the province settings that one node or mirror has in force (docs/formats/settings.md).
 type SettingsStamp struct {
-	Number   uint64       `json:"number"`            // 0: it has no document
-	Digest   trust.Digest `json:"digest,omitzero"`   // SM3 of the document's payload
-	Removals trust.Digest `json:"removals,omitzero"` // SM3 of the removed entries that the document lists; absent if there are none
-	Restart  []string     `json:"restart,omitzero"`  // the settings that take effect at its next start
+	// 0: it has no document
+	Number uint64 `json:"number"`
+	// SM3 of the document's payload
+	Digest trust.Digest `json:"digest,omitzero"`
+	// SM3 of the removed entries that the document lists; absent if there are none
+	Removals trust.Digest `json:"removals,omitzero"`
+	// the settings that take effect at its next start
+	Restart []string `json:"restart,omitzero"`
 }
 
 // Same reports whether two stamps name the same document and removals.
@@ -23,9 +27,10 @@ func (s SettingsStamp) Same(other SettingsStamp) bool {
 
 // A SettingsPeer is what a node last heard from another member or a joined mirror.
 type SettingsPeer struct {
-	Name        string        `json:"name"`
-	Mirror      bool          `json:"mirror,omitzero"`
-	LastContact trust.Time    `json:"lastContact,omitzero"` // absent if it has not answered or reported; Has is then zero
+	Name   string `json:"name"`
+	Mirror bool   `json:"mirror,omitzero"`
+	// absent if it has not answered or reported; Has is then zero
+	LastContact trust.Time    `json:"lastContact,omitzero"`
 	Has         SettingsStamp `json:"has"`
 	// Following marks a mirror that has not had the time to fetch the latest change.
 	Following bool `json:"following,omitzero"`
@@ -33,9 +38,10 @@ type SettingsPeer struct {
 
 // A SettingsState says how far the province settings have spread. It is public.
 type SettingsState struct {
-	InForce    SettingsStamp `json:"inForce"`
-	Issued     trust.Time    `json:"issued,omitzero"`
-	Replicated bool          `json:"replicated"` // the cluster's state has the document and all removals; false on a mirror
+	InForce SettingsStamp `json:"inForce"`
+	Issued  trust.Time    `json:"issued,omitzero"`
+	// the cluster's state has the document and all removals; false on a mirror
+	Replicated bool `json:"replicated"`
 	// Restored is the date of the backup from which the cluster was restored, if no node's own copy survived. Later documents and
 	// removals may then be lost. A document that is issued after the restore clears it.
 	Restored trust.Time     `json:"restored,omitzero"`
@@ -53,9 +59,16 @@ func (s *SettingsState) Differing() (all []string) {
 		switch {
 		case p.LastContact.IsZero() || p.Following || p.Has.Same(s.InForce):
 		case p.Has.Number != s.InForce.Number:
-			all = append(all, fmt.Sprintf("%s has province settings %d, and this node has %d", p.Name, p.Has.Number, s.InForce.Number))
+			all = append(
+				all,
+				fmt.Sprintf("%s has province settings %d, and this node has %d",
+					p.Name, p.Has.Number, s.InForce.Number),
+			)
 		default:
-			all = append(all, fmt.Sprintf("%s and this node have different access or settings under number %d", p.Name, p.Has.Number))
+			all = append(
+				all,
+				fmt.Sprintf("%s and this node have different access or settings under number %d", p.Name, p.Has.Number),
+			)
 		}
 	}
 	return all

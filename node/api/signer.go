@@ -22,12 +22,18 @@ const SignatureWindow = 120
 
 // The codes with which a node refuses a signed request, in addition to those of package trust. They appear in Problem.Code.
 const (
-	WrongSignature trust.RefusalCode = "wrong-signature" // the request or its body is not the signed one
-	WrongAudience  trust.RefusalCode = "wrong-audience"  // signed for another province
-	Replayed       trust.RefusalCode = "replayed"        // the cluster has seen this signature
-	StaleChallenge trust.RefusalCode = "stale-challenge" // its node has restarted or is unreachable; sign again with a new one
-	WrongTime      trust.RefusalCode = "wrong-time"      // outside SignatureWindow
-	LoginLimited   trust.RefusalCode = "login-limited"   // a limit of memory or work is reached; try again
+	// the request or its body is not the signed one
+	WrongSignature trust.RefusalCode = "wrong-signature"
+	// signed for another province
+	WrongAudience trust.RefusalCode = "wrong-audience"
+	// the cluster has seen this signature
+	Replayed trust.RefusalCode = "replayed"
+	// its node has restarted or is unreachable; sign again with a new one
+	StaleChallenge trust.RefusalCode = "stale-challenge"
+	// outside SignatureWindow
+	WrongTime trust.RefusalCode = "wrong-time"
+	// a limit of memory or work is reached; try again
+	LoginLimited trust.RefusalCode = "login-limited"
 )
 
 // The headers of a signed request.
@@ -71,7 +77,11 @@ func ContentDigest(d trust.Digest) string { return "sm3=" + byteSequence(d[:]) }
 
 // components returns the names and values that the signature of r must cover.
 func components(r *http.Request) [][2]string {
-	all := [][2]string{{"@method", r.Method}, {"@path", cmp.Or(r.URL.EscapedPath(), "/")}, {"@query", "?" + r.URL.RawQuery}}
+	all := [][2]string{
+		{"@method", r.Method},
+		{"@path", cmp.Or(r.URL.EscapedPath(), "/")},
+		{"@query", "?" + r.URL.RawQuery},
+	}
 	for _, name := range []string{"content-digest", "content-type", "idempotency-key"} {
 		for _, value := range r.Header.Values(name) {
 			all = append(all, [2]string{name, strings.Trim(value, " \t")})
@@ -100,8 +110,11 @@ const challengePattern = `[\w-]{1,200}\.\w{16,64}`
 
 var (
 	challengeSyntax = regexp.MustCompile(`^` + challengePattern + `$`)
-	inputSyntax     = regexp.MustCompile(`^` + label + `\(("@method" "@path" "@query" "content-digest"(?: "content-type")?(?: "idempotency-key")?)\)` +
-		`;created=([1-9]\d{0,11});keyid="([0-9a-f]{64})";nonce="(` + challengePattern + `)\.(\w{16,64})";tag="hutong-(\w{2,6})"$`)
+	inputSyntax     = regexp.MustCompile(
+		`^` + label + `\(("@method" "@path" "@query" "content-digest"(?: "content-type")?(?: "idempotency-key")?)\)` +
+			`;created=([1-9]\d{0,11});keyid="([0-9a-f]{64})";nonce="(` + challengePattern +
+			`)\.(\w{16,64})";tag="hutong-(\w{2,6})"$`,
+	)
 )
 
 // Signed reports whether r claims a signature of this profile. Signatures of others, such as a gateway, have other labels.
@@ -120,7 +133,10 @@ type Signature struct {
 func ParseSignature(r *http.Request) (*Signature, error) {
 	m := inputSyntax.FindStringSubmatch(strings.Join(r.Header.Values(InputHeader), ","))
 	if m == nil || m[1] != componentList(r) {
-		return nil, trust.BadField(InputHeader, "want the components and parameters of docs/formats/signed-request.md, in that order")
+		return nil, trust.BadField(
+			InputHeader,
+			"want the components and parameters of docs/formats/signed-request.md, in that order",
+		)
 	}
 	s := &Signature{Challenge: m[4], Random: m[5], Audience: trust.Province(m[6])}
 	s.Created, _ = strconv.ParseInt(m[2], 10, 64) // inputSyntax has checked both

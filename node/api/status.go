@@ -10,21 +10,29 @@ import (
 // A StatusRequest requests the status of one credential. It is a body, because an identifier in a URL would be logged.
 // Exactly one of Handle, Identifier and File is given.
 type StatusRequest struct {
-	Province    trust.Province `json:"province"`
-	Handle      string         `json:"handle,omitzero"`      // 32 hexadecimal digits
-	Identifier  string         `json:"identifier,omitzero"`  // 证照标识, with its check character; needs an access token
-	File        trust.Digest   `json:"file,omitzero"`        // SM3 of a signed range of a sealed file; needs an access token
-	Consistency string         `json:"consistency,omitzero"` // local (default) or linearizable
-	Index       uint64         `json:"index,omitzero"`       // index of a receipt whose write the response must reflect
+	Province trust.Province `json:"province"`
+	// 32 hexadecimal digits
+	Handle string `json:"handle,omitzero"`
+	// 证照标识, with its check character; needs an access token
+	Identifier string `json:"identifier,omitzero"`
+	// SM3 of a signed range of a sealed file; needs an access token
+	File trust.Digest `json:"file,omitzero"`
+	// local (default) or linearizable
+	Consistency string `json:"consistency,omitzero"`
+	// index of a receipt whose write the response must reflect
+	Index uint64 `json:"index,omitzero"`
 }
 
 // A CredentialStatus has one entry for each authority with events about a credential. An empty list implies validity only if the log
 // covers the issuer; a verdict checks that.
 type CredentialStatus struct {
-	Province trust.Province    `json:"province"`
-	Standing registry.Standing `json:"standing"`          // unless it is fresh, a revocation may be missing
-	NotFresh bool              `json:"notFresh,omitzero"` // the responder is not ready or is cut off; another may know more
-	Overdue  []string          `json:"overdue,omitzero"`  // authorities whose heartbeat is overdue; their revocations may be missing
+	Province trust.Province `json:"province"`
+	// unless it is fresh, a revocation may be missing
+	Standing registry.Standing `json:"standing"`
+	// the responder is not ready or is cut off; another may know more
+	NotFresh bool `json:"notFresh,omitzero"`
+	// authorities whose heartbeat is overdue; their revocations may be missing
+	Overdue  []string          `json:"overdue,omitzero"`
 	Log      LogState          `json:"log"`
 	Statuses []AuthorityStatus `json:"statuses"`
 	// Affirmations is present in a lookup by file. A file is in force only if its issuer's entry here is valid, and Statuses has nothing
@@ -64,11 +72,16 @@ type HistoryRequest struct {
 
 // A History has all events of the calling authority about one credential.
 type History struct {
-	Verdict  *verdict.Verdict `json:"verdict,omitzero"`  // if the request had the credential itself
-	Foreign  bool             `json:"foreign"`           // another authority issued it or, without a verdict, only others have events about it
-	Subject  trust.Subject    `json:"subject,omitzero"`  // absent if the verdict does not attribute the credential to the caller
-	Revision trust.Digest     `json:"revision,omitzero"` // changes with every event; see the field of the same name in Events
-	Events   []LoggedEvent    `json:"events"`            // in log order
+	// if the request had the credential itself
+	Verdict *verdict.Verdict `json:"verdict,omitzero"`
+	// another authority issued it or, without a verdict, only others have events about it
+	Foreign bool `json:"foreign"`
+	// absent if the verdict does not attribute the credential to the caller
+	Subject trust.Subject `json:"subject,omitzero"`
+	// changes with every event; see the field of the same name in Events
+	Revision trust.Digest `json:"revision,omitzero"`
+	// in log order
+	Events []LoggedEvent `json:"events"`
 	// Identifier and LocalNumber are the names that the request gave or its credential shows. An event with them reaches more than one with Subject.
 	Identifier  string   `json:"identifier,omitzero"`
 	LocalNumber string   `json:"localNumber,omitzero"`
@@ -112,10 +125,12 @@ type Uses struct {
 
 // A UseGap is a period in which records may be missing. It includes both ends.
 type UseGap struct {
-	From     trust.Time     `json:"from"`
-	Until    trust.Time     `json:"until"`
-	Province trust.Province `json:"province,omitzero"` // whose checks it concerns; absent: anybody's
-	Cause    string         `json:"cause"`             // crash, not-written, not-delivered, misdated, evicted, lost or unavailable
+	From  trust.Time `json:"from"`
+	Until trust.Time `json:"until"`
+	// whose checks it concerns; absent: anybody's
+	Province trust.Province `json:"province,omitzero"`
+	// crash, not-written, not-delivered, misdated, evicted, lost or unavailable
+	Cause string `json:"cause"`
 }
 
 // RecordsState describes one node's records of use.
@@ -124,22 +139,30 @@ type RecordsState struct {
 	MaxBytes        int64 `json:"maxBytes"` // for the records of verdicts, and again for those of queries
 	KeepDays        int64 `json:"keepDays"`
 	KeepQueriesDays int64 `json:"keepQueriesDays"`
-	CapacityDays    int64 `json:"capacityDays,omitzero"` // that fit at the present rate; absent without records, and with a database
+	// that fit at the present rate; absent without records, and with a database
+	CapacityDays int64 `json:"capacityDays,omitzero"`
 
-	Database       bool   `json:"database"`   // records.postgres is set
-	DaysToMove     int    `json:"daysToMove"` // of which this node has records that wait for the database; once it is reached, only those older than a minute
+	// records.postgres is set
+	Database bool `json:"database"`
+	// of which this node has records that wait for the database; once it is reached, only those older than a minute
+	DaysToMove     int    `json:"daysToMove"`
 	DatabaseError  string `json:"databaseError,omitzero"`
 	FailingSeconds int64  `json:"failingSeconds,omitzero"`
 }
 
 // A Use records one verification of a credential, or one query about it.
 type Use struct {
-	Time      trust.Time     `json:"time"`
-	Province  trust.Province `json:"province"`           // the verifying province, which alone vouches for the record
-	Mirror    string         `json:"mirror,omitzero"`    // the name of that province's mirror, if a mirror gave the verdict
-	Requester string         `json:"requester,omitzero"` // 统一社会信用代码 of the requesting authority, if it sent its token
-	Authority string         `json:"authority"`          // the issuing authority
-	Result    verdict.Result `json:"result,omitzero"`    // absent for a query
+	Time trust.Time `json:"time"`
+	// the verifying province, which alone vouches for the record
+	Province trust.Province `json:"province"`
+	// the name of that province's mirror, if a mirror gave the verdict
+	Mirror string `json:"mirror,omitzero"`
+	// 统一社会信用代码 of the requesting authority, if it sent its token
+	Requester string `json:"requester,omitzero"`
+	// the issuing authority
+	Authority string `json:"authority"`
+	// absent for a query
+	Result    verdict.Result `json:"result,omitzero"`
 	Reasons   []UseReason    `json:"reasons"`
 	Disclosed bool           `json:"disclosed,omitzero"` // the verifier asked for the fields or a page, and got them
 

@@ -7,11 +7,16 @@ import (
 // CredentialTypes is the response of GET /v1/credential-types: the national catalogue, and which members issue each type. It needs no
 // token. With ?issuers=false it has only the catalogue's own fields, in Types. Names are plain text.
 type CredentialTypes struct {
-	NationalList uint64           `json:"nationalList"` // sequence of the list that has the catalogue
-	Members      []TypeMember     `json:"members"`      // all that are not withdrawn, by code
-	Nationwide   []NationwideKind `json:"nationwide"`   // the ten of 国办发〔2022〕3号, in its order
-	Types        []CredentialType `json:"types"`        // the catalogue, by code
-	Uncatalogued []CredentialType `json:"uncatalogued"` // granted to an anchor and not in the catalogue; only code and issuedIn, by code
+	// sequence of the list that has the catalogue
+	NationalList uint64 `json:"nationalList"`
+	// all that are not withdrawn, by code
+	Members []TypeMember `json:"members"`
+	// the ten of 国办发〔2022〕3号, in its order
+	Nationwide []NationwideKind `json:"nationwide"`
+	// the catalogue, by code
+	Types []CredentialType `json:"types"`
+	// granted to an anchor and not in the catalogue; only code and issuedIn, by code
+	Uncatalogued []CredentialType `json:"uncatalogued"`
 	// MoreUncatalogued counts what Uncatalogued omits: the types of each member beyond its first 256.
 	MoreUncatalogued int `json:"moreUncatalogued,omitzero"`
 }
@@ -21,7 +26,8 @@ type TypeMember struct {
 	Code   trust.Province `json:"code"`
 	NameZH string         `json:"nameZh"`
 	NameEN string         `json:"nameEn"`
-	Known  bool           `json:"known"` // false: this node has no trust list of it that counts, so its types are unknown
+	// false: this node has no trust list of it that counts, so its types are unknown
+	Known bool `json:"known"`
 }
 
 // A NationwideKind is one of the ten kinds of credential that all provinces should recognize.

@@ -19,7 +19,8 @@ type LineResponse struct {
 	ID      LineID           `json:"id,omitzero"` // copied from the request line
 	Verdict *verdict.Verdict `json:"verdict,omitzero"`
 	Error   *Problem         `json:"error,omitzero"`
-	Aborted bool             `json:"aborted,omitzero"` // the batch ended early: the error is the cause, and applies to this line and all later ones
+	// the batch ended early: the error is the cause, and applies to this line and all later ones
+	Aborted bool `json:"aborted,omitzero"`
 }
 
 // A LineID is the client's name for a line: the JSON text of a string or number, or empty.
@@ -39,8 +40,10 @@ type SignedVerdict struct {
 	Verdict  *verdict.Verdict `json:"verdict"`
 	Province trust.Province   `json:"province"` // of the node that signed
 	Node     string           `json:"node"`
-	Envelope string           `json:"envelope,omitzero"` // the signed receipt, as text to save in a file; absent only if signing fails after a home has answered
-	PNG      []byte           `json:"png,omitzero"`      // the envelope as a QR code
+	// the signed receipt, as text to save in a file; absent only if signing fails after a home has answered
+	Envelope string `json:"envelope,omitzero"`
+	// the envelope as a QR code
+	PNG []byte `json:"png,omitzero"`
 }
 
 // VerifyURLQuery encodes the parameters of in, without the credential, as a URL query. Fields with their zero value are left out.

@@ -37,7 +37,9 @@ func CheckHost(host string) (why string) {
 }
 
 // The last label of a DNS name is never a number: 10.0.0 is a mistyped address.
-var dnsName = regexp.MustCompile(`^([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9])?\.)*[A-Za-z]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?\.?$`)
+var dnsName = regexp.MustCompile(
+	`^([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9])?\.)*[A-Za-z]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?\.?$`,
+)
 
 // CheckAddress returns an error unless address is a host:port that other machines can dial.
 func CheckAddress(address string) error {
@@ -83,7 +85,10 @@ var regionCode = regexp.MustCompile(`^[0-9]{6}$`)
 // checkPublic checks the settings that clients see in the address list.
 func (a API) checkPublic(p *problems) {
 	if a.URL != "" && !api.PlainURL.MatchString(a.URL) { // not quoted: it may contain a password
-		p.add("api.url", "want an address in lower case such as https://node.example:8101, without a user, a query or a final slash")
+		p.add(
+			"api.url",
+			"want an address in lower case such as https://node.example:8101, without a user, a query or a final slash",
+		)
 	}
 	if a.Region != "" && !regionCode.MatchString(a.Region) {
 		p.add("api.region", "%.20q, want a GB/T 2260 code in quotes, such as \"330100\"", a.Region)

@@ -9,12 +9,18 @@ import (
 
 // Audit configures the audit log, which an audit key switches on; see docs/operate/assessment.md.
 type Audit struct {
-	Readers      []string `yaml:"readers,omitempty" scope:"shared"`  // SM2 public keys that can decrypt entries: SubjectPublicKeyInfo in base64
-	Dir          string   `yaml:"dir,omitempty"`                     // default: dataDir with -audit appended, so that it outlasts a restore
-	Checkpoint   string   `yaml:"checkpoint,omitempty"`              // file with the latest segment signature; default: Dir with .checkpoint appended
-	KeepDays     int      `yaml:"keepDays,omitempty" scope:"shared"` // default and minimum 180
-	AnonymousMiB int      `yaml:"-"`                                 // a day, for the entries of anonymous clients; default 64
-	MinFreeMiB   int      `yaml:"-"`                                 // free space below which look-ups are only counted; default 512
+	// SM2 public keys that can decrypt entries: SubjectPublicKeyInfo in base64
+	Readers []string `yaml:"readers,omitempty" scope:"shared"`
+	// default: dataDir with -audit appended, so that it outlasts a restore
+	Dir string `yaml:"dir,omitempty"`
+	// file with the latest segment signature; default: Dir with .checkpoint appended
+	Checkpoint string `yaml:"checkpoint,omitempty"`
+	// default and minimum 180
+	KeepDays int `yaml:"keepDays,omitempty" scope:"shared"`
+	// a day, for the entries of anonymous clients; default 64
+	AnonymousMiB int `yaml:"-"`
+	// free space below which look-ups are only counted; default 512
+	MinFreeMiB int `yaml:"-"`
 }
 
 // ReaderKeys returns Readers in parsed form.
@@ -51,7 +57,8 @@ func (c *Config) CheckAudit() error {
 	p := new(problems)
 	switch n := len(c.Audit.Readers); {
 	case c.Keys.Audit == "" && n > 0:
-		p.add("audit.readers", "%s has no audit key; write a new bundle with `hutong province pack`, and install it", c.Dir)
+		p.add("audit.readers", "%s has no audit key; write a new bundle with `hutong province pack`, and install it",
+			c.Dir)
 	case c.Keys.Audit != "" && n == 0:
 		p.add("audit.readers", "want 1 to 8 SM2 public keys in base64")
 	}

@@ -28,7 +28,11 @@ func (c *Config) checkNode(p *problems) {
 // checkCommon checks the settings that nodes and mirrors have.
 func (c *Config) checkCommon(p *problems) {
 	if _, err := trust.ParseDigest(c.NationalPin); err != nil {
-		p.add("nationalPin", "%v; `hutong national sign` prints it. This is the last setting: if it is missing, the file may be truncated", err)
+		p.add(
+			"nationalPin",
+			"%v; `hutong national sign` prints it. This is the last setting: if it is missing, the file may be truncated",
+			err,
+		)
 	}
 	if _, err := trust.ParseDigest(c.Cluster.ID); c.Cluster.ID != "" && err != nil {
 		p.add("cluster.id", "%v", err)
@@ -65,8 +69,22 @@ func (c *Config) checkShared(p *problems) {
 	c.checkAuditReaders(p)
 	p.ranges("crls.allow", c.CRLs.Allow)
 	within(p, "crls.interval", time.Duration(c.CRLs.Interval), time.Second, 24*time.Hour, "1s to 24h")
-	within(p, "records.keep", time.Duration(c.Records.Keep), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
-	within(p, "records.keepQueries", time.Duration(c.Records.KeepQueries), 24*time.Hour, 10*366*24*time.Hour, "24h to 87840h (ten years)")
+	within(
+		p,
+		"records.keep",
+		time.Duration(c.Records.Keep),
+		24*time.Hour,
+		10*366*24*time.Hour,
+		"24h to 87840h (ten years)",
+	)
+	within(
+		p,
+		"records.keepQueries",
+		time.Duration(c.Records.KeepQueries),
+		24*time.Hour,
+		10*366*24*time.Hour,
+		"24h to 87840h (ten years)",
+	)
 	u, err := url.Parse(c.Records.Postgres)
 	if c.Records.Postgres != "" && (err != nil || (u.Scheme != "postgres" && u.Scheme != "postgresql")) {
 		p.add("records.postgres", "want an address such as postgres://hutong@db.example/records?sslmode=verify-full")
@@ -88,7 +106,11 @@ func (c *Config) checkCluster(p *problems) {
 		p.add("cluster.members", "%d members, want 1 to %d (3 or 5 voters survive a loss)", n, maxMembers)
 	}
 	if _, err := netip.ParseAddrPort(c.Cluster.Listen); c.Cluster.Listen != "" && err != nil {
-		p.add("cluster.listen", "%.60q, want an address of this machine and a port, such as 10.0.0.1:7101 or 0.0.0.0:7101", c.Cluster.Listen)
+		p.add(
+			"cluster.listen",
+			"%.60q, want an address of this machine and a port, such as 10.0.0.1:7101 or 0.0.0.0:7101",
+			c.Cluster.Listen,
+		)
 	}
 	seen := map[string]string{}
 	for i, m := range c.Cluster.Members {
@@ -116,7 +138,8 @@ func (c *Config) checkAPI(p *problems) {
 	c.API.checkSignIn(p)
 	c.API.Sharing.check(p)
 	if r := c.API.Rate; r.PerSecond < 0 || r.Burst < 0 || (r.PerSecond > 0 && r.Burst == 0) {
-		p.add("api.rate", "perSecond %v with burst %d, want both positive, or perSecond 0 for no limit", r.PerSecond, r.Burst)
+		p.add("api.rate", "perSecond %v with burst %d, want both positive, or perSecond 0 for no limit",
+			r.PerSecond, r.Burst)
 	}
 }
 

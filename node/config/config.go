@@ -23,10 +23,14 @@ import (
 
 // A Config is the configuration of one node or mirror. Paths are relative to the directory of the file.
 type Config struct {
-	Province   string     `yaml:"province"`         // GB/T 2260 code of the cluster, such as "310000"
-	Node       string     `yaml:"node"`             // this node's id in the cluster
-	DataDir    string     `yaml:"dataDir"`          // created when absent, mode 0700; default: InstallDataDir, or data beside the file
-	Mirror     *Mirror    `yaml:"mirror,omitempty"` // nil for a node
+	// GB/T 2260 code of the cluster, such as "310000"
+	Province string `yaml:"province"`
+	// this node's id in the cluster
+	Node string `yaml:"node"`
+	// created when absent, mode 0700; default: InstallDataDir, or data beside the file
+	DataDir string `yaml:"dataDir"`
+	// nil for a node
+	Mirror     *Mirror    `yaml:"mirror,omitempty"`
 	Cluster    Cluster    `yaml:"cluster,omitzero"`
 	Disk       Disk       `yaml:"disk,omitempty"`
 	Federation Federation `yaml:"federation,omitzero"`
@@ -60,11 +64,15 @@ type Config struct {
 
 // Cluster configures Raft.
 type Cluster struct {
-	Bootstrap bool     `yaml:"-"`            // unless this node is Joined: if the data directory is empty, form a cluster of the Members that are not Joined
-	ID        string   `yaml:"id,omitempty"` // 64 random hexadecimal digits; if empty, the ids of Members identify the cluster
-	Members   []Member `yaml:"members"`      // the nodes of the cluster when this was written, this one included
-	TLS       *TLS     `yaml:"-"`            // this or TLCP is required unless all members are on this machine
-	TLCP      *TLCP    `yaml:"-"`
+	// unless this node is Joined: if the data directory is empty, form a cluster of the Members that are not Joined
+	Bootstrap bool `yaml:"-"`
+	// 64 random hexadecimal digits; if empty, the ids of Members identify the cluster
+	ID string `yaml:"id,omitempty"`
+	// the nodes of the cluster when this was written, this one included
+	Members []Member `yaml:"members"`
+	// this or TLCP is required unless all members are on this machine
+	TLS  *TLS  `yaml:"-"`
+	TLCP *TLCP `yaml:"-"`
 	// Listen is the local host:port behind a gateway or in a container. The default is the node's address in Members.
 	Listen        string   `yaml:"listen,omitempty"`
 	RaftHeartbeat Duration `yaml:"-"` // Raft heartbeat and election timeout
@@ -90,10 +98,14 @@ type TLS struct {
 
 // Disk configures the use and monitoring of the disk under DataDir.
 type Disk struct {
-	Limit      Duration `yaml:"-"`                  // how long it may hang or fail before the node exits
-	ReserveMiB *int     `yaml:"-"`                  // emergency space; opening the state may need 40
-	CacheMiB   int      `yaml:"cacheMiB,omitempty"` // read cache, of which memtables take 32, so under 40 means 40; 0: 192, and more for a state above 2.6 GiB
-	AuditShare float64  `yaml:"-"`                  // share of one core for re-verifying stored data
+	// how long it may hang or fail before the node exits
+	Limit Duration `yaml:"-"`
+	// emergency space; opening the state may need 40
+	ReserveMiB *int `yaml:"-"`
+	// read cache, of which memtables take 32, so under 40 means 40; 0: 192, and more for a state above 2.6 GiB
+	CacheMiB int `yaml:"cacheMiB,omitempty"`
+	// share of one core for re-verifying stored data
+	AuditShare float64 `yaml:"-"`
 }
 
 // Reserve returns ReserveMiB in bytes.
@@ -108,10 +120,14 @@ type Member struct {
 
 // Federation configures the connections to other provinces.
 type Federation struct {
-	Identity string   `yaml:"-"`                              // encrypted PEM file of the node's Ed25519 key
-	Exchange Duration `yaml:"-"`                              // interval of the exchange with random peers
-	Listen   string   `yaml:"listen"`                         // host:port for other provinces; default: see fillListeners
-	Allow    []string `yaml:"allow,omitempty" scope:"shared"` // address ranges for inbound and outbound connections; default: all
+	// encrypted PEM file of the node's Ed25519 key
+	Identity string `yaml:"-"`
+	// interval of the exchange with random peers
+	Exchange Duration `yaml:"-"`
+	// host:port for other provinces; default: see fillListeners
+	Listen string `yaml:"listen"`
+	// address ranges for inbound and outbound connections; default: all
+	Allow []string `yaml:"allow,omitempty" scope:"shared"`
 	// TLCP wraps every connection. Its CA is optional and adds to the provinces' CAs under the national roots.
 	TLCP *TLCP `yaml:"-"`
 	// Via maps a listed host:port to the IP address and port of a local gateway that forwards to it.
@@ -190,9 +206,12 @@ func (v Verify) Tables() int64 { return int64(*v.TablesMiB) << 20 }
 
 // Records configures records of use; see docs/integrate/services.md.
 type Records struct {
-	Off    bool     `yaml:"off,omitempty" scope:"shared"`  // create, store and send none; must be the same on all nodes
-	Keep   Duration `yaml:"keep,omitempty" scope:"shared"` // retention of the records of verdicts; default 4320h (180 days)
-	MaxMiB int      `yaml:"maxMiB,omitempty"`              // approximate limit on disk; default: a quarter of the disk
+	// create, store and send none; must be the same on all nodes
+	Off bool `yaml:"off,omitempty" scope:"shared"`
+	// retention of the records of verdicts; default 4320h (180 days)
+	Keep Duration `yaml:"keep,omitempty" scope:"shared"`
+	// approximate limit on disk; default: a quarter of the disk
+	MaxMiB int `yaml:"maxMiB,omitempty"`
 	// KeepQueries is the retention of the records of queries, unless Keep is longer. The default is 26304h, three years
 	// (网络数据安全管理条例, article 12).
 	KeepQueries Duration `yaml:"keepQueries,omitempty" scope:"shared"`
@@ -218,14 +237,16 @@ type Keys struct {
 	Subject  []string `yaml:"-"` // subject keys of the province, the present one and earlier ones
 	Operator string   `yaml:"-"` // operator status key; none: operator-signed events are refused
 	// Secret is the cluster secret, from which the keys of sessions, holders' codes, links and objections derive. All nodes have the same.
-	Secret         string   `yaml:"-"`
-	EarlierSecrets []string `yaml:"-"` // for stored objections and the key of records.postgres, until they are encrypted for Secret
+	Secret string `yaml:"-"`
+	// for stored objections and the key of records.postgres, until they are encrypted for Secret
+	EarlierSecrets []string `yaml:"-"`
 	// Storage lists the keys of the data directory and of backups. The first encrypts, and all decrypt. Without one, the data is plain.
 	Storage []string `yaml:"-"`
 	Audit   string   `yaml:"-"` // signs the audit log; none: there is no audit log
 	// Encryption lists the keys that decrypt queries and answers: the one in the trust list, and its neighbors during a rotation.
-	Encryption     []string `yaml:"-"`
-	PassphraseFile string   `yaml:"passphraseFile"` // default: HUTONG_PASSPHRASE, or the constant PassphraseFile if it exists
+	Encryption []string `yaml:"-"`
+	// default: HUTONG_PASSPHRASE, or the constant PassphraseFile if it exists
+	PassphraseFile string `yaml:"passphraseFile"`
 	// Server is the socket of the key server. The default is HUTONG_KEY_SERVER, or KeyServerSocket if it exists.
 	Server string `yaml:"server,omitempty"`
 	// Passphrase is set by a command that has already read or prompted for it. It is never part of the file.

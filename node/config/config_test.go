@@ -66,7 +66,12 @@ func TestRefusals(t *testing.T) {
 		{"a constant", "  id: ", "  heartbeat: 1s\n  id: ", "heartbeat"},
 		{"an unknown connection", "# tlcp:", "tlcp: {connections: [raft]}", "tlcp.connections"},
 		{"a console without TLCP", "# tlcp:", "tlcp: {console: ':8200'}", "tlcp.console: needs api"},
-		{"a console on the API's port", "# tlcp:", "tlcp: {connections: [api], console: '10.31.0.1:8100'}", "also appears in api.listen"},
+		{
+			"a console on the API's port",
+			"# tlcp:",
+			"tlcp: {connections: [api], console: '10.31.0.1:8100'}",
+			"also appears in api.listen",
+		},
 		{"client certificates without TLCP", "# tlcp:", "tlcp: {requireClientCertificate: [api]}", "needs api"},
 		{"a monitor for all", "# monitor: 127.0.0.1", "monitor: 0.0.0.0", "api.monitor"},
 		{"second document", "\nlog:\n", "\n---\nlog:\n", "more than one"},
@@ -116,7 +121,9 @@ func TestHosts(t *testing.T) {
 }
 
 func TestAllProblemsAtOnce(t *testing.T) {
-	text := strings.NewReplacer(`"310000"`, `"3"`, "level: info", "level: loud", "node: shanghai-1 ", "node: x ").Replace(good(t))
+	text := strings.NewReplacer(
+		`"310000"`, `"3"`, "level: info", "level: loud", "node: shanghai-1 ", "node: x ",
+	).Replace(good(t))
 	_, err := Parse([]byte(text))
 	if err == nil {
 		t.Fatal("Parse = nil")
@@ -129,11 +136,16 @@ func TestAllProblemsAtOnce(t *testing.T) {
 }
 
 func TestDefaults(t *testing.T) {
-	cfg, err := Parse([]byte(strings.NewReplacer("  listen: 10.31", "  # listen: ", "  level: info", "").Replace(good(t))))
+	cfg, err := Parse(
+		[]byte(strings.NewReplacer("  listen: 10.31", "  # listen: ", "  level: info", "").Replace(good(t))),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := fmt.Sprint(time.Duration(cfg.Cluster.RaftHeartbeat), " ", cfg.Log.Level, " ", cfg.Federation.Listen, " ", cfg.API.Listen, " ", cfg.API.Allow[2:], cfg.Cluster.Bootstrap)
+	got := fmt.Sprint(
+		time.Duration(cfg.Cluster.RaftHeartbeat), " ", cfg.Log.Level, " ", cfg.Federation.Listen, " ",
+		cfg.API.Listen, " ", cfg.API.Allow[2:], cfg.Cluster.Bootstrap,
+	)
 	if want := "1s info 10.31.0.1:7200 10.31.0.1:8100 [10.31.0.1/32 10.31.0.2/32 10.31.0.3/32] true"; got != want {
 		t.Errorf("defaults = %s, want %s", got, want)
 	}
@@ -147,10 +159,16 @@ func TestDefaults(t *testing.T) {
 }
 
 func TestTuning(t *testing.T) {
-	tuned := Config{Cluster: Cluster{RaftHeartbeat: Duration(300 * time.Millisecond)}, Disk: Disk{ReserveMiB: new(0), AuditShare: 0.00001}}
+	tuned := Config{
+		Cluster: Cluster{RaftHeartbeat: Duration(300 * time.Millisecond)},
+		Disk:    Disk{ReserveMiB: new(0), AuditShare: 0.00001},
+	}
 	t.Setenv(TuningVariable, tuned.Tuning())
 	cfg, err := Load("../../configs/single.yaml")
-	if err != nil || cfg.Cluster.RaftHeartbeat != tuned.Cluster.RaftHeartbeat || cfg.Disk.Reserve() != 0 || cfg.Disk.AuditShare != 0.00001 {
+	if err != nil ||
+		cfg.Cluster.RaftHeartbeat != tuned.Cluster.RaftHeartbeat ||
+		cfg.Disk.Reserve() != 0 ||
+		cfg.Disk.AuditShare != 0.00001 {
 		t.Fatalf("Load() with %q = %+v, %v", tuned.Tuning(), cfg, err)
 	}
 	for _, bad := range []string{"pulse=1s", "heartbeat", "heartbeat=1", "heartbeat=-1s"} {

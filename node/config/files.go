@@ -26,13 +26,23 @@ func optional(field *string, names ...string) slot { return slot{field, names, f
 func (c *Config) slots() []slot {
 	var all []slot
 	if m := c.Mirror; m != nil {
-		all = append(all, optional(&m.CA, UpstreamCA), optional(&m.UpstreamTokenFile, UpstreamToken), optional(&m.TokenFile, MirrorToken),
-			optional(&m.TLCPCertificate, MirrorPair))
+		all = append(
+			all,
+			optional(&m.CA, UpstreamCA),
+			optional(&m.UpstreamTokenFile, UpstreamToken),
+			optional(&m.TokenFile, MirrorToken),
+			optional(&m.TLCPCertificate, MirrorPair),
+		)
 	} else {
 		all = append(all, required(&c.Federation.Identity, PeerKey))
 	}
 	if t := c.Cluster.TLS; t != nil {
-		all = append(all, required(&t.Certificate, ClusterCertificate), required(&t.Key, ClusterKey), required(&t.CA, ClusterCA))
+		all = append(
+			all,
+			required(&t.Certificate, ClusterCertificate),
+			required(&t.Key, ClusterKey),
+			required(&t.CA, ClusterCA),
+		)
 	}
 	if t := c.API.TLS; t != nil {
 		all = append(all, required(&t.Certificate, HTTPSCertificate), required(&t.Key, HTTPSKey))
@@ -62,7 +72,13 @@ func (c *Config) slots() []slot {
 		pair(t, true, slot{&t.CA, []string{APIConnection.CA(), TLCPCA}, c.API.RequireClientCertificate}, APIConnection)
 	}
 	if k := c.API.Console; k != nil && k.TLCP != nil {
-		pair(k.TLCP, true, slot{&k.TLCP.CA, []string{ConsoleConnection.CA(), TLCPCA}, k.RequireClientCertificate}, ConsoleConnection, APIConnection)
+		pair(
+			k.TLCP,
+			true,
+			slot{&k.TLCP.CA, []string{ConsoleConnection.CA(), TLCPCA}, k.RequireClientCertificate},
+			ConsoleConnection,
+			APIConnection,
+		)
 	}
 	for i := range c.Stores {
 		s := &c.Stores[i]
@@ -127,7 +143,12 @@ func splitNewest(paths []string) (earlier []string, newest string) {
 
 // findProtector uses the passphrase file and the key server of the machine, unless the configuration or the environment names either.
 func (k *Keys) findProtector(passphraseFile, socket string) {
-	if cmp.Or(k.PassphraseFile, k.Server, os.Getenv(keyfile.PassphraseVariable), os.Getenv(keyfile.KeyServerVariable)) != "" {
+	if cmp.Or(
+		k.PassphraseFile,
+		k.Server,
+		os.Getenv(keyfile.PassphraseVariable),
+		os.Getenv(keyfile.KeyServerVariable),
+	) != "" {
 		return
 	}
 	if _, err := os.Stat(passphraseFile); err == nil {

@@ -27,8 +27,8 @@ func loadWith(t *testing.T, text string, names ...string) (*Config, error) {
 
 func TestLoadFindsFiles(t *testing.T) {
 	used := []string{
-		"head-2.pem", "head-10.pem", "secret-1.pem", "secret-2.pem", "storage-1.pem", "storage-3.pem", "audit-2.pem", PeerKey,
-		ClusterCertificate, ClusterKey, ClusterCA, HTTPSCertificate, HTTPSKey,
+		"head-2.pem", "head-10.pem", "secret-1.pem", "secret-2.pem", "storage-1.pem", "storage-3.pem",
+		"audit-2.pem", PeerKey, ClusterCertificate, ClusterKey, ClusterCA, HTTPSCertificate, HTTPSKey,
 	}
 	c := trusttest.Must(loadWith(t, good(t), append(used, "audit-1.pem", "head-03.pem", "head-4.pem.old")...))
 	want := Keys{
@@ -44,21 +44,43 @@ func TestLoadFindsFiles(t *testing.T) {
 		t.Errorf("Keys = %+v, want %+v", c.Keys, want)
 	}
 	got := slices.Sorted(maps.Keys(c.Named()))
-	if !slices.Equal(got, slices.Sorted(slices.Values(used))) || slices.ContainsFunc(got, func(n string) bool { return !IsFile(n) }) {
+	if !slices.Equal(got, slices.Sorted(slices.Values(used))) ||
+		slices.ContainsFunc(got, func(n string) bool { return !IsFile(n) }) {
 		t.Errorf("Named() = %q, want %q, all known to IsFile", got, used)
 	}
 	if c = trusttest.Must(loadWith(t, good(t), HTTPSKey)); c.API.TLS == nil || c.Cluster.TLS == nil {
-		t.Errorf("with missing certificates HTTPS is %v and the cluster's TLS %v, want both on, so that the start fails", c.API.TLS, c.Cluster.TLS)
+		t.Errorf(
+			"with missing certificates HTTPS is %v and the cluster's TLS %v, want both on, so that the start fails",
+			c.API.TLS, c.Cluster.TLS,
+		)
 	}
 }
 
 func TestTLCPSection(t *testing.T) {
 	const section = "tlcp: {connections: [cluster, federation, api], console: ':8200', requireClientCertificate: [api], signMessages: [api]}"
-	c := trusttest.Must(loadWith(t, strings.Replace(good(t), "# tlcp:", section, 1), HTTPSCertificate, ClusterCertificate, TLCPCA, ConsoleConnection.CA()))
-	if c.API.TLS != nil || c.Cluster.TLS != nil || !c.API.Console.RequireClientCertificate || !c.API.TLCP.SignMessages || c.Cluster.TLCP.SignMessages {
-		t.Errorf("api = %+v and cluster = %+v, want TLCP alone, client certificates on both listeners and one option", c.API, c.Cluster)
+	c := trusttest.Must(loadWith(
+		t,
+		strings.Replace(good(t), "# tlcp:", section, 1),
+		HTTPSCertificate,
+		ClusterCertificate,
+		TLCPCA,
+		ConsoleConnection.CA(),
+	))
+	if c.API.TLS != nil ||
+		c.Cluster.TLS != nil ||
+		!c.API.Console.RequireClientCertificate ||
+		!c.API.TLCP.SignMessages ||
+		c.Cluster.TLCP.SignMessages {
+		t.Errorf("api = %+v and cluster = %+v, want TLCP alone, client certificates on both listeners and one option",
+			c.API, c.Cluster)
 	}
-	got := []string{c.Cluster.TLCP.CA, c.Federation.TLCP.CA, c.API.TLCP.CA, c.API.Console.TLCP.CA, c.API.Console.TLCP.SignKey}
+	got := []string{
+		c.Cluster.TLCP.CA,
+		c.Federation.TLCP.CA,
+		c.API.TLCP.CA,
+		c.API.Console.TLCP.CA,
+		c.API.Console.TLCP.SignKey,
+	}
 	want := []string{c.Path(TLCPCA), "", c.Path(TLCPCA), c.Path("tlcp-console-ca.pem"), c.Path("tlcp-api-sign-key.pem")}
 	if !slices.Equal(got, want) {
 		t.Errorf("files = %q, want %q", got, want)
@@ -85,7 +107,8 @@ func TestRenderOmitsDefaults(t *testing.T) {
 	}
 	next := trusttest.Must(Parse(trusttest.Must(c.Render())))
 	if next.API.Drain == 0 || next.API.Listen != c.API.Listen || len(next.Cluster.Members) != 3 {
-		t.Errorf("after Override api = %+v and cluster = %+v, want the new and the old settings", next.API, next.Cluster)
+		t.Errorf("after Override api = %+v and cluster = %+v, want the new and the old settings",
+			next.API, next.Cluster)
 	}
 }
 

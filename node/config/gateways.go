@@ -19,8 +19,10 @@ func (c *Config) checkGateways(p *problems) {
 	for listed, gateway := range c.Federation.Gateways() {
 		switch {
 		case checkDial(listed) != "" || gateway.Port() == 0 || gateway.Addr().IsUnspecified():
-			p.add("federation.via", "%.60q: want a listed host:port, mapped to the IP address and port of a gateway", listed)
-		case len(allow) > 0 && !slices.ContainsFunc(allow, func(r netip.Prefix) bool { return r.Contains(gateway.Addr()) }):
+			p.add("federation.via", "%.60q: want a listed host:port, mapped to the IP address and port of a gateway",
+				listed)
+		case len(allow) > 0 &&
+			!slices.ContainsFunc(allow, func(r netip.Prefix) bool { return r.Contains(gateway.Addr()) }):
 			p.add("federation.via", "the gateway %s is outside federation.allow", gateway)
 		}
 	}

@@ -18,7 +18,9 @@ const holidayNotice = 17 * 24 * 3600
 // holidays, so the calendar is unknown from then on.
 func (o *Objections) HolidaysKnownUntil(t trust.Time) trust.Time {
 	year := t.Std().In(trust.China).Year()
-	for slices.ContainsFunc(o.Holidays, func(day string) bool { return strings.HasPrefix(day, strconv.Itoa(year)+"-") }) {
+	for slices.ContainsFunc(o.Holidays, func(day string) bool {
+		return strings.HasPrefix(day, strconv.Itoa(year)+"-")
+	}) {
 		year++
 	}
 	return trust.TimeOf(time.Date(year, time.January, 1, 0, 0, 0, 0, trust.China))
@@ -30,12 +32,14 @@ func (c *Config) HolidayDeadlines(now trust.Time) []expiry.Deadline {
 		return nil
 	}
 	until := c.Objections.HolidaysKnownUntil(now)
-	return []expiry.Deadline{{
-		Kind:     expiry.Holidays,
-		Province: c.Code(),
-		Name:     "the holiday calendar",
-		From:     until - 3*holidayNotice,
-		Until:    until,
-		Remedy:   "deadlines of objections then count holidays as working days: add the next year to objections.holidays",
-	}}
+	return []expiry.Deadline{
+		{
+			Kind:     expiry.Holidays,
+			Province: c.Code(),
+			Name:     "the holiday calendar",
+			From:     until - 3*holidayNotice,
+			Until:    until,
+			Remedy:   "deadlines of objections then count holidays as working days: add the next year to objections.holidays",
+		},
+	}
 }

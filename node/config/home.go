@@ -14,13 +14,17 @@ func ValidHome(address string) bool {
 	if err != nil || u.Hostname() == "" || u.User != nil || u.RawQuery+u.Fragment != "" {
 		return false
 	}
-	return u.Scheme == "https" || (u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()))
+	return u.Scheme == "https" ||
+		(u.Scheme == "http" && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()))
 }
 
 func (m *Mirror) checkHome(p *problems) {
 	for i, address := range m.Home {
 		if !ValidHome(address) { // not quoted: it may contain a password
-			p.add(fmt.Sprintf("mirror.home[%d]", i), "want an address such as https://node.example:8101; queries and tokens travel there, so http is allowed only on this machine")
+			p.add(
+				fmt.Sprintf("mirror.home[%d]", i),
+				"want an address such as https://node.example:8101; queries and tokens travel there, so http is allowed only on this machine",
+			)
 		}
 	}
 	if m.TokenFile != "" && len(m.Home) == 0 {

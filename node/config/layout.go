@@ -35,9 +35,12 @@ const (
 
 // The files that `hutong node install` adds to the directory.
 const (
-	ManifestFile   = "manifest.json" // lists the files of the bundle
-	DataHomeFile   = "data-home"     // one line: the directory on this machine that has the data directory, unless File sets dataDir
-	IncompleteFile = ".incomplete"   // exists while the files are being replaced
+	// lists the files of the bundle
+	ManifestFile = "manifest.json"
+	// one line: the directory on this machine that has the data directory, unless File sets dataDir
+	DataHomeFile = "data-home"
+	// exists while the files are being replaced
+	IncompleteFile = ".incomplete"
 )
 
 // The places of an installed node or mirror.
@@ -117,9 +120,11 @@ func (c Connection) Pair() string { return "tlcp-" + string(c) + ".pem" }
 // the provinces' CAs under the national roots.
 func (c Connection) CA() string { return "tlcp-" + string(c) + "-ca.pem" }
 
-var layoutName = regexp.MustCompile(`^(node\.yaml|(national|settings)\.json|(mirror|upstream|store-[\w-]+)\.token|oidc\.secret|` +
-	`((head|subject|encryption|storage|secret|audit|operator)-[1-9][0-9]*|peer|cluster(-key|-ca)?|https(-key)?|(oidc|upstream|tlcp)-ca|` +
-	`store-[\w-]+-(key|ca)|tlcp-(cluster|federation|api|console|stores|mirror)(-ca|-sign-key|-encrypt-key)?)\.pem)$`)
+var layoutName = regexp.MustCompile(
+	`^(node\.yaml|(national|settings)\.json|(mirror|upstream|store-[\w-]+)\.token|oidc\.secret|` +
+		`((head|subject|encryption|storage|secret|audit|operator)-[1-9][0-9]*|peer|cluster(-key|-ca)?|https(-key)?|(oidc|upstream|tlcp)-ca|` +
+		`store-[\w-]+-(key|ca)|tlcp-(cluster|federation|api|console|stores|mirror)(-ca|-sign-key|-encrypt-key)?)\.pem)$`,
+)
 
 // IsFile reports whether a node or a mirror would read a file of this name in its directory.
 func IsFile(name string) bool { return layoutName.MatchString(name) }

@@ -54,8 +54,15 @@ func LoadFor(path, final string) (*Config, error) {
 			return nil, err
 		}
 	}
-	for _, p := range append(cfg.Mirror.directories(), &cfg.DataDir, &cfg.Federation.Directory, &cfg.Keys.Server, &cfg.Keys.PassphraseFile,
-		&cfg.Audit.Dir, &cfg.Audit.Checkpoint) {
+	for _, p := range append(
+		cfg.Mirror.directories(),
+		&cfg.DataDir,
+		&cfg.Federation.Directory,
+		&cfg.Keys.Server,
+		&cfg.Keys.PassphraseFile,
+		&cfg.Audit.Dir,
+		&cfg.Audit.Checkpoint,
+	) {
 		if *p != "" && !filepath.IsAbs(*p) {
 			*p = filepath.Join(final, *p)
 		}

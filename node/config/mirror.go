@@ -67,16 +67,25 @@ func (c *Config) checkMirror(p *problems) {
 	}
 	for i, upstream := range c.Mirror.Upstreams {
 		if !validUpstream(upstream) { // not quoted: it may contain a password
-			p.add(fmt.Sprintf("mirror.upstreams[%d]", i), "want a directory, or an address such as https://node.example:8101 without a user or a query")
+			p.add(
+				fmt.Sprintf("mirror.upstreams[%d]", i),
+				"want a directory, or an address such as https://node.example:8101 without a user or a query",
+			)
 		} else if c.Mirror.UpstreamTokenFile != "" && inClear(upstream) {
-			p.add(fmt.Sprintf("mirror.upstreams[%d]", i), "want https, because the token must not cross the network in clear")
+			p.add(
+				fmt.Sprintf("mirror.upstreams[%d]", i),
+				"want https, because the token must not cross the network in clear",
+			)
 		}
 	}
 	if c.Mirror.PublishRateKiB < 0 || c.Mirror.PublishRateKiB > maxPublishRate {
 		p.add("mirror.publishRateKiB", "%d, want 1 to %d", c.Mirror.PublishRateKiB, maxPublishRate)
 	}
 	out := c.Mirror.Publish
-	if out != "" && slices.ContainsFunc(c.Mirror.Upstreams, func(in string) bool { return filepath.Clean(in) == filepath.Clean(out) }) {
+	if out != "" &&
+		slices.ContainsFunc(c.Mirror.Upstreams, func(in string) bool {
+			return filepath.Clean(in) == filepath.Clean(out)
+		}) {
 		p.add("mirror.publish", "it is also an upstream; want a directory of its own")
 	}
 }
@@ -89,7 +98,11 @@ func validUpstream(upstream string) bool {
 		return upstream != "" && !hostAndPort.MatchString(upstream)
 	}
 	u, err := url.Parse(upstream)
-	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" && u.User == nil && u.RawQuery+u.Fragment == ""
+	return err == nil &&
+		(u.Scheme == "http" || u.Scheme == "https") &&
+		u.Host != "" &&
+		u.User == nil &&
+		u.RawQuery+u.Fragment == ""
 }
 
 // inClear reports whether a valid upstream is another machine that is reached without TLS.
@@ -106,7 +119,8 @@ func (c *Config) fillMirror() {
 		c.Mirror.Upstreams = slices.Clone(c.Mirror.Home)
 	}
 	setDefault(&c.API.Listen, MirrorListen)
-	setDefault(&c.Verify.TablesMiB, new(limit.Memory(64<<20, 5)>>20)) // all of a node's in 512 MB, since they decide its rate
+	// all of a node's in 512 MB, since they decide its rate
+	setDefault(&c.Verify.TablesMiB, new(limit.Memory(64<<20, 5)>>20))
 	const ample = 192 << 20
 	if cache := limit.Memory(ample, 4); cache < ample {
 		setDefault(&c.Disk.CacheMiB, max(cache>>20, 8))
@@ -125,14 +139,27 @@ func (c *Config) refuseNodeSettings(p *problems) {
 		key   string
 		value any
 	}{
-		{"cluster", cluster}, {"federation", c.Federation}, {"services", c.Services}, {"stores", c.Stores}, {"objections", c.Objections},
-		{"crls", c.CRLs}, {"api.url", c.API.URL}, {"api.oidc", c.API.OIDC}, {"api.sharing", c.API.Sharing},
+		{"cluster", cluster},
+		{"federation", c.Federation},
+		{"services", c.Services},
+		{"stores", c.Stores},
+		{"objections", c.Objections},
+		{"crls", c.CRLs},
+		{"api.url", c.API.URL},
+		{"api.oidc", c.API.OIDC},
+		{"api.sharing", c.API.Sharing},
 	} {
 		if !reflect.ValueOf(s.value).IsZero() {
 			p.add(s.key, "only a node has this setting; remove it from a mirror")
 		}
 	}
-	for _, file := range slices.Concat(k.Head, k.Subject, k.EarlierSecrets, k.Encryption, []string{k.Operator, k.Secret}) {
+	for _, file := range slices.Concat(
+		k.Head,
+		k.Subject,
+		k.EarlierSecrets,
+		k.Encryption,
+		[]string{k.Operator, k.Secret},
+	) {
 		if file != "" {
 			p.add(file, "only a node has this key; give the mirror a directory of its own")
 		}

@@ -24,11 +24,14 @@ func TestMirror(t *testing.T) {
 		t.Fatal(err)
 	}
 	up := cfg.Mirror.Upstreams
-	if up[0] != "https://a.example" || up[1] != filepath.Join(dir, "gate") || cfg.DataDir != filepath.Join(dir, "data") {
+	if up[0] != "https://a.example" ||
+		up[1] != filepath.Join(dir, "gate") ||
+		cfg.DataDir != filepath.Join(dir, "data") {
 		t.Errorf("upstreams %q and dataDir %s, want only the directories resolved", up, cfg.DataDir)
 	}
 	if cfg.Disk.CacheMiB != 100 || *cfg.Verify.TablesMiB != 64 {
-		t.Errorf("with 400 MiB the caches have %d and %d MiB, want 100 and 64", cfg.Disk.CacheMiB, *cfg.Verify.TablesMiB)
+		t.Errorf("with 400 MiB the caches have %d and %d MiB, want 100 and 64",
+			cfg.Disk.CacheMiB, *cfg.Verify.TablesMiB)
 	}
 }
 
@@ -51,7 +54,11 @@ func TestMirrorRefusals(t *testing.T) {
 }
 
 func TestMirrorRefusesFiles(t *testing.T) {
-	for name, want := range map[string]string{UpstreamToken: "want https", HeadKey.File(1): "only a node has this key", MirrorToken: "mirror.home"} {
+	for name, want := range map[string]string{
+		UpstreamToken:   "want https",
+		HeadKey.File(1): "only a node has this key",
+		MirrorToken:     "mirror.home",
+	} {
 		_, err := loadWith(t, string(mirrorText("mirror: {upstreams: ['http://10.0.0.1']}")), name)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Load(a mirror with %s) = %v, want an error about %s", name, err, want)

@@ -30,9 +30,10 @@ func (c *Config) PassphraseBesideKeys() bool {
 		return err == nil && filepath.IsLocal(rel)
 	}
 	file := c.Keys.PassphraseFile
-	return file != "" && slices.ContainsFunc(append([]string{c.Federation.Identity}, c.Keys.Head...), func(key string) bool {
-		return within(file, key) || within(key, file)
-	})
+	return file != "" &&
+		slices.ContainsFunc(append([]string{c.Federation.Identity}, c.Keys.Head...), func(key string) bool {
+			return within(file, key) || within(key, file)
+		})
 }
 
 // realDir resolves the directory of a file as far as it can.

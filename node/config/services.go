@@ -17,29 +17,38 @@ type Services struct {
 	// So is a sensitive type, unless the trust list opens it too.
 	OpenTypes []string `yaml:"openTypes,omitempty"`
 	// IdentityType is the type code (GB/T 36902) of the credential that identity checks use. Without it they are not provided.
-	IdentityType       string `yaml:"identityType,omitempty"`
-	MissesPerPerson    int    `yaml:"missesPerPerson,omitempty"`    // failed comparisons per hour and requesting province; default 10
-	MissesPerRequester int    `yaml:"missesPerRequester,omitempty"` // per hour; default 300
+	IdentityType string `yaml:"identityType,omitempty"`
+	// failed comparisons per hour and requesting province; default 10
+	MissesPerPerson int `yaml:"missesPerPerson,omitempty"`
+	// per hour; default 300
+	MissesPerRequester int `yaml:"missesPerRequester,omitempty"`
 
 	// Offices maps the 统一社会信用代码 of own requesters to the names that their copies show. The default is the name in the trust list.
 	Offices map[string]string `yaml:"offices,omitempty"`
 
-	Codes []CodeRelease `yaml:"codes,omitempty"` // for patterns that differ from the default: the status and a masked name
+	// for patterns that differ from the default: the status and a masked name
+	Codes []CodeRelease `yaml:"codes,omitempty"`
 }
 
 // A CodeRelease says what a requester learns by presenting a code of one of the province's patterns; see docs/integrate/services.md.
 type CodeRelease struct {
-	Pattern    string   `yaml:"pattern"`              // its id in the trust list
-	Types      []string `yaml:"types,omitempty"`      // closed types that the code opens to every requester
-	MatchOnly  bool     `yaml:"matchOnly,omitempty"`  // withhold the masked name
-	Fields     []string `yaml:"fields,omitempty"`     // long names of GB/T 36903, released in full
-	HolderCode []string `yaml:"holderCode,omitempty"` // info, copy: a live code also yields a one-time code for one of them
+	// its id in the trust list
+	Pattern string `yaml:"pattern"`
+	// closed types that the code opens to every requester
+	Types []string `yaml:"types,omitempty"`
+	// withhold the masked name
+	MatchOnly bool `yaml:"matchOnly,omitempty"`
+	// long names of GB/T 36903, released in full
+	Fields []string `yaml:"fields,omitempty"`
+	// info, copy: a live code also yields a one-time code for one of them
+	HolderCode []string `yaml:"holderCode,omitempty"`
 }
 
 func (s *Services) checkCodes(p *problems) {
 	for i, c := range s.Codes {
 		key := fmt.Sprintf("services.codes[%d]", i)
-		if c.Pattern == "" || slices.ContainsFunc(s.Codes[:i], func(other CodeRelease) bool { return other.Pattern == c.Pattern }) {
+		if c.Pattern == "" ||
+			slices.ContainsFunc(s.Codes[:i], func(other CodeRelease) bool { return other.Pattern == c.Pattern }) {
 			p.add(key+".pattern", "%.40q, want the id of a pattern that no other entry has", c.Pattern)
 		}
 		for _, t := range c.Types {
@@ -58,18 +67,24 @@ func (s *Services) checkCodes(p *problems) {
 
 // A Right allows an authority some operations without the holder's code.
 type Right struct {
-	Province   string   `yaml:"province"`        // that vouches for the authority; "*" for all, if Authority is "*"
-	Authority  string   `yaml:"authority"`       // 统一社会信用代码, or "*" for all requesters of the province
-	Operations []string `yaml:"operations"`      // status, compare, identity, search, info, copy
-	Types      []string `yaml:"types,omitempty"` // default: all but the sensitive types that the trust list does not open
-	Law        string   `yaml:"law"`             // the legal ground, for auditors
+	// that vouches for the authority; "*" for all, if Authority is "*"
+	Province string `yaml:"province"`
+	// 统一社会信用代码, or "*" for all requesters of the province
+	Authority string `yaml:"authority"`
+	// status, compare, identity, search, info, copy
+	Operations []string `yaml:"operations"`
+	// default: all but the sensitive types that the trust list does not open
+	Types []string `yaml:"types,omitempty"`
+	// the legal ground, for auditors
+	Law string `yaml:"law"`
 }
 
 func (s *Services) check(p *problems) {
 	s.checkCodes(p)
 	for _, code := range slices.Sorted(maps.Keys(s.Offices)) {
 		if _, err := identifier.ParseUSCC(code); err != nil || !query.IsName(s.Offices[code]) {
-			p.add("services.offices", "%.40q, want a 统一社会信用代码 with a name of 1 to %d characters", code, query.MaxName)
+			p.add("services.offices", "%.40q, want a 统一社会信用代码 with a name of 1 to %d characters",
+				code, query.MaxName)
 		}
 	}
 	within(p, "services.missesPerPerson", s.MissesPerPerson, 0, 1_000_000, "1 to 1000000")
@@ -94,7 +109,8 @@ func (s *Services) check(p *problems) {
 			return !slices.Contains([]string{"status", "compare", "identity", "search", "info", "copy"}, op)
 		}
 		if len(r.Operations) == 0 || slices.ContainsFunc(r.Operations, unknown) {
-			p.add(key+".operations", "%.20q, want some of status, compare, identity, search, info and copy", r.Operations)
+			p.add(key+".operations", "%.20q, want some of status, compare, identity, search, info and copy",
+				r.Operations)
 		}
 		if r.Law == "" {
 			p.add(key+".law", "missing: name the law that allows this without the holder's consent")

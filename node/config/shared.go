@@ -76,7 +76,10 @@ func ParseShared(text []byte) (*Shared, error) {
 	}
 	if u, err := url.Parse(f.Records.Postgres); err == nil {
 		if _, has := u.User.Password(); has || u.Query().Has("password") || u.Query().Has("sslpassword") {
-			p.add("records.postgres", "published settings are not secret; remove the password, and add passfile=FILE for a file on each node")
+			p.add(
+				"records.postgres",
+				"published settings are not secret; remove the password, and add passfile=FILE for a file on each node",
+			)
 		}
 	}
 	filled := (*Config)(f.Shared()) // a copy: the result has no defaults
@@ -145,7 +148,10 @@ func (c *Config) refuseShared() error {
 	p := new(problems)
 	for s := range settings(c) {
 		if s.shared && !s.value.IsZero() && c.Mirror == nil {
-			p.add(s.path, "all nodes have the same value; move it to settings.yaml in the key directory, and run `hutong province publish`")
+			p.add(
+				s.path,
+				"all nodes have the same value; move it to settings.yaml in the key directory, and run `hutong province publish`",
+			)
 		}
 	}
 	return p.err()

@@ -43,7 +43,12 @@ func TestSharedSettingsAreChecked(t *testing.T) {
 func TestShared(t *testing.T) {
 	shared := trusttest.Must(ParseShared(trusttest.Must(os.ReadFile("../../configs/settings.yaml"))))
 	text := trusttest.Must(shared.Render())
-	own := trusttest.Must(loadWith(t, strings.Replace(good(t), "# tlcp:", "tlcp: {signMessages: [stores]}", 1), "store-library-ca.pem", OIDCSecret))
+	own := trusttest.Must(loadWith(
+		t,
+		strings.Replace(good(t), "# tlcp:", "tlcp: {signMessages: [stores]}", 1),
+		"store-library-ca.pem",
+		OIDCSecret,
+	))
 	cfg := *own
 	again := *own
 	if err := errors.Join(cfg.Apply(shared), again.Apply(trusttest.Must(ParseShared(text)))); err != nil {
@@ -58,8 +63,10 @@ func TestShared(t *testing.T) {
 	}
 	housing := cfg.Stores[0]
 	library := cfg.Stores[1]
-	if *housing.TLCP != (TLCP{CA: cfg.Path(TLCPCA), SignMessages: true}) || library.CA != cfg.Path("store-library-ca.pem") ||
-		library.TokenFile != cfg.Path("store-library.token") || cfg.API.OIDC.ClientSecretFile != cfg.Path(OIDCSecret) {
+	if *housing.TLCP != (TLCP{CA: cfg.Path(TLCPCA), SignMessages: true}) ||
+		library.CA != cfg.Path("store-library-ca.pem") ||
+		library.TokenFile != cfg.Path("store-library.token") ||
+		cfg.API.OIDC.ClientSecretFile != cfg.Path(OIDCSecret) {
 		t.Errorf("after Apply the files are %+v, %+v and %+v", housing.TLCP, library, cfg.API.OIDC)
 	}
 	if shared.Stores[0].TokenFile+shared.API.OIDC.ClientSecretFile != "" {

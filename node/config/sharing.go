@@ -12,15 +12,21 @@ import (
 
 // Sharing configures the interfaces that existing platform software speaks; see docs/integrate/sharing.md. It must be the same on all nodes.
 type Sharing struct {
-	Prefix     string                  `yaml:"prefix,omitempty"`    // of the GB/T 36906 operations; default /license/national
-	Errors     string                  `yaml:"errors,omitempty"`    // where GB/T 36906 puts the number of a refusal: status (default) or message
-	Query      string                  `yaml:"query,omitempty"`     // the result of query: list (default) or object
-	Purpose    string                  `yaml:"purpose,omitempty"`   // for fields, a copy or consent if the client states none; default 政务服务事项办理
-	PublicURL  string                  `yaml:"publicURL,omitempty"` // start of download links; default: the scheme and host of the request
+	// of the GB/T 36906 operations; default /license/national
+	Prefix string `yaml:"prefix,omitempty"`
+	// where GB/T 36906 puts the number of a refusal: status (default) or message
+	Errors string `yaml:"errors,omitempty"`
+	// the result of query: list (default) or object
+	Query string `yaml:"query,omitempty"`
+	// for fields, a copy or consent if the client states none; default 政务服务事项办理
+	Purpose string `yaml:"purpose,omitempty"`
+	// start of download links; default: the scheme and host of the request
+	PublicURL  string                  `yaml:"publicURL,omitempty"`
 	PublicKey  RecipientKey            `yaml:"publicKey,omitempty"`
 	ClientKeys map[string]RecipientKey `yaml:"clientKeys,omitempty"` // replace PublicKey, by the name of a token
 
-	ClientCharsets map[string]string `yaml:"clientCharsets,omitempty"` // replace the charset of Content-Type, by the name of a token
+	// replace the charset of Content-Type, by the name of a token
+	ClientCharsets map[string]string `yaml:"clientCharsets,omitempty"`
 }
 
 // A RecipientKey is the SM2 key to which CertShare answers are encrypted: 130 hexadecimal digits. Empty means no encryption.
@@ -39,8 +45,12 @@ func (s *Sharing) check(p *problems) {
 	if s == nil {
 		return
 	}
-	if s.Prefix != "" && (s.Prefix[0] != '/' || path.Clean(s.Prefix) != s.Prefix || strings.HasSuffix(strings.ToLower(s.Prefix), "/certshare")) {
-		p.add("api.sharing.prefix", "%.60q, want a path such as /license/national; /CertShare is always served", s.Prefix)
+	if s.Prefix != "" &&
+		(s.Prefix[0] != '/' ||
+			path.Clean(s.Prefix) != s.Prefix ||
+			strings.HasSuffix(strings.ToLower(s.Prefix), "/certshare")) {
+		p.add("api.sharing.prefix", "%.60q, want a path such as /license/national; /CertShare is always served",
+			s.Prefix)
 	}
 	if s.Errors != "" && s.Errors != "status" && s.Errors != "message" {
 		p.add("api.sharing.errors", "%.20q, want status or message", s.Errors)
@@ -74,7 +84,11 @@ func checkCharset(p *problems, key, label string) {
 // BaseURL returns nil unless text is a web address to which a path can be appended.
 func BaseURL(text string) *url.URL {
 	u, err := url.Parse(text)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" || u.User != nil || strings.ContainsAny(text, "?#") {
+	if err != nil ||
+		(u.Scheme != "http" && u.Scheme != "https") ||
+		u.Host == "" ||
+		u.User != nil ||
+		strings.ContainsAny(text, "?#") {
 		return nil
 	}
 	return u

@@ -61,7 +61,8 @@ func (c *Config) checkComplete() error {
 	}
 	for _, f := range manifest.Files {
 		if !c.Has(f.Name) {
-			return fmt.Errorf("%s of the installed bundle is missing; run `hutong node install BUNDLE` again", c.Path(f.Name))
+			return fmt.Errorf("%s of the installed bundle is missing; run `hutong node install BUNDLE` again",
+				c.Path(f.Name))
 		}
 	}
 	return nil

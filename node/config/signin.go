@@ -15,15 +15,21 @@ type HTTPS struct {
 
 // OIDC configures signing in with OpenID Connect. It must be the same on all nodes.
 type OIDC struct {
-	Issuer           string         `yaml:"issuer"` // https address
-	ClientID         string         `yaml:"clientID"`
-	ClientSecretFile string         `yaml:"-"`                     // mode 0600; none for a public client
-	RedirectURL      string         `yaml:"redirectURL"`           // public address of /v1/session/oidc/callback
-	CA               string         `yaml:"-"`                     // PEM roots for the provider; default: the system's
-	Scopes           []string       `yaml:"scopes,omitempty"`      // in addition to openid
-	NameClaim        string         `yaml:"nameClaim,omitempty"`   // identifies a person, who must be unable to change it; default sub
-	GroupsClaim      string         `yaml:"groupsClaim,omitempty"` // default groups
-	Roles            []access.Grant `yaml:"roles"`
+	Issuer   string `yaml:"issuer"` // https address
+	ClientID string `yaml:"clientID"`
+	// mode 0600; none for a public client
+	ClientSecretFile string `yaml:"-"`
+	// public address of /v1/session/oidc/callback
+	RedirectURL string `yaml:"redirectURL"`
+	// PEM roots for the provider; default: the system's
+	CA string `yaml:"-"`
+	// in addition to openid
+	Scopes []string `yaml:"scopes,omitempty"`
+	// identifies a person, who must be unable to change it; default sub
+	NameClaim string `yaml:"nameClaim,omitempty"`
+	// default groups
+	GroupsClaim string         `yaml:"groupsClaim,omitempty"`
+	Roles       []access.Grant `yaml:"roles"`
 }
 
 // Proxies returns TrustedProxies, parsed.
@@ -50,7 +56,10 @@ func (o *OIDC) check(p *problems) {
 		p.add("api.oidc.clientID", "missing")
 	}
 	u, err := url.Parse(o.RedirectURL)
-	if err != nil || u.Host == "" || !strings.HasSuffix(u.Path, callback) || (u.Scheme != "https" && (u.Scheme != "http" || u.Hostname() != "localhost")) {
+	if err != nil ||
+		u.Host == "" ||
+		!strings.HasSuffix(u.Path, callback) ||
+		(u.Scheme != "https" && (u.Scheme != "http" || u.Hostname() != "localhost")) {
 		p.add("api.oidc.redirectURL", "%.60q, want https://HOST%s", o.RedirectURL, callback)
 	}
 	if len(o.Roles) == 0 {
@@ -59,7 +68,11 @@ func (o *OIDC) check(p *problems) {
 	seen := map[string]bool{}
 	for _, g := range o.Roles {
 		if !g.Valid() || seen[g.Group] {
-			p.add("api.oidc.roles", "group %.60q: want each group once, with role operator, or with role authority and an authority", g.Group)
+			p.add(
+				"api.oidc.roles",
+				"group %.60q: want each group once, with role operator, or with role authority and an authority",
+				g.Group,
+			)
 		}
 		seen[g.Group] = true
 	}

@@ -29,17 +29,28 @@ type Store struct {
 	AllIdentifiers bool `yaml:"allIdentifiers,omitempty"`
 	MaxCalls       int  `yaml:"maxCalls,omitempty"` // open calls from each node; default 64
 
-	Dialect   string            `yaml:"dialect"`             // adapter, gbt36906 or certshare
-	Address   string            `yaml:"address"`             // the URL of an operation, without its name
-	TokenFile string            `yaml:"-"`                   // mode 0600; reloaded when it changes
-	AccessID  string            `yaml:"accessId,omitempty"`  // the account; default: a new ID for each call
-	Key       string            `yaml:"-"`                   // encrypted PEM of the SM2 key that decrypts answers
-	CA        string            `yaml:"-"`                   // PEM file of trusted server CAs; default: the system's
-	TLCP      *TLCP             `yaml:"-"`                   // set if UseTLCP
-	UseTLCP   bool              `yaml:"tlcp,omitempty"`      // speak only TLCP
-	PlainHTTP bool              `yaml:"plainHTTP,omitempty"` // allow http to another machine
-	Fields    map[string]string `yaml:"fields,omitempty"`    // long names of GB/T 36903, by the store's own names
-	Charset   string            `yaml:"charset,omitempty"`   // of its answers; default: that of Content-Type, or else UTF-8
+	// adapter, gbt36906 or certshare
+	Dialect string `yaml:"dialect"`
+	// the URL of an operation, without its name
+	Address string `yaml:"address"`
+	// mode 0600; reloaded when it changes
+	TokenFile string `yaml:"-"`
+	// the account; default: a new ID for each call
+	AccessID string `yaml:"accessId,omitempty"`
+	// encrypted PEM of the SM2 key that decrypts answers
+	Key string `yaml:"-"`
+	// PEM file of trusted server CAs; default: the system's
+	CA string `yaml:"-"`
+	// set if UseTLCP
+	TLCP *TLCP `yaml:"-"`
+	// speak only TLCP
+	UseTLCP bool `yaml:"tlcp,omitempty"`
+	// allow http to another machine
+	PlainHTTP bool `yaml:"plainHTTP,omitempty"`
+	// long names of GB/T 36903, by the store's own names
+	Fields map[string]string `yaml:"fields,omitempty"`
+	// of its answers; default: that of Content-Type, or else UTF-8
+	Charset string `yaml:"charset,omitempty"`
 }
 
 // StoreSetting returns the name of the i-th store's settings, such as stores[0].
@@ -61,13 +72,15 @@ func (s *Store) Calls() int { return cmp.Or(s.MaxCalls, defaultMaxCalls) }
 
 // Covers reports whether the store's types and authorities include a licence.
 func (s *Store) Covers(credentialType, issuer string) bool {
-	return (len(s.Types) == 0 || slices.Contains(s.Types, credentialType)) && (len(s.Authorities) == 0 || slices.Contains(s.Authorities, issuer))
+	return (len(s.Types) == 0 || slices.Contains(s.Types, credentialType)) &&
+		(len(s.Authorities) == 0 || slices.Contains(s.Authorities, issuer))
 }
 
 // covers reports whether s keeps every licence that other keeps.
 func (s *Store) covers(other *Store) bool {
 	includes := func(all, some []string) bool {
-		return len(all) == 0 || (len(some) > 0 && !slices.ContainsFunc(some, func(one string) bool { return !slices.Contains(all, one) }))
+		return len(all) == 0 ||
+			(len(some) > 0 && !slices.ContainsFunc(some, func(one string) bool { return !slices.Contains(all, one) }))
 	}
 	return includes(s.Types, other.Types) && includes(s.Authorities, other.Authorities)
 }
@@ -78,14 +91,16 @@ func (c *Config) checkStores(p *problems) {
 		s.checkConnection(p, key)
 		s.checkChoice(p, key)
 		if !storeName.MatchString(s.Name) {
-			p.add(key+".name", "%.40q, want ASCII letters, digits and hyphens, because it names the store's files", s.Name)
+			p.add(key+".name", "%.40q, want ASCII letters, digits and hyphens, because it names the store's files",
+				s.Name)
 		}
 		for j, earlier := range c.Stores[:i] {
 			if earlier.File(j, "") == s.File(i, "") {
 				p.add(key+".name", "%.60q also appears in %s", s.Name, StoreSetting(j))
 			}
 			if earlier.covers(&s) && len(s.Patterns) == 0 {
-				p.add(key, "never asked, because %s keeps all its licences; put the narrower store first", StoreSetting(j))
+				p.add(key, "never asked, because %s keeps all its licences; put the narrower store first",
+					StoreSetting(j))
 			}
 			if slices.ContainsFunc(s.Patterns, func(id string) bool { return slices.Contains(earlier.Patterns, id) }) {
 				p.add(key+".patterns", "%s has one of them too; a code goes to one store", StoreSetting(j))
@@ -128,7 +143,10 @@ func (s *Store) checkConnection(p *problems, key string) {
 	if BaseURL(s.Address) == nil {
 		p.add(key+".address", "want an http or https address without user or query")
 	} else if InClear(s.Address) && !s.PlainHTTP {
-		p.add(key+".address", "http would send personal data in clear; use https, or set plainHTTP on a protected network")
+		p.add(
+			key+".address",
+			"http would send personal data in clear; use https, or set plainHTTP on a protected network",
+		)
 	}
 }
 

@@ -85,7 +85,8 @@ func explain(err error, text []byte) error {
 	case strings.Contains(key, "："):
 		return fmt.Errorf("line %d has a full-width colon; write an ASCII colon and a space after the name", n)
 	case unknown:
-		return fmt.Errorf("line %d: there is no setting %.40q here; check its spelling and indentation, or remove it", n, at.GetToken().Value)
+		return fmt.Errorf("line %d: there is no setting %.40q here; check its spelling and indentation, or remove it",
+			n, at.GetToken().Value)
 	case strings.Contains(at.GetMessage(), "already defined"), strings.Contains(at.GetMessage(), "duplicate key"):
 		return fmt.Errorf("line %d: %.40q appears twice; keep one", n, at.GetToken().Value)
 	case wrongType != nil && wrongType.DstType.Kind() == reflect.Bool:
@@ -93,7 +94,10 @@ func explain(err error, text []byte) error {
 	case overflow, wrongType != nil && reflect.Zero(wrongType.DstType).CanConvert(reflect.TypeFor[float64]()):
 		return fmt.Errorf("line %d: write a number of the usual size, without a unit", n)
 	case wrongType != nil, wrongNode:
-		return fmt.Errorf("line %d: the value has the wrong form; write a list as [a, b], a section as {name: value}, and a space after each colon", n)
+		return fmt.Errorf(
+			"line %d: the value has the wrong form; write a list as [a, b], a section as {name: value}, and a space after each colon",
+			n,
+		)
 	}
 	return invalidLine(n)
 }
@@ -101,5 +105,8 @@ func explain(err error, text []byte) error {
 var quotedWindowsPath = regexp.MustCompile(`(?m)^[^#\n]*"[A-Za-z]:\\[^\\]`)
 
 func invalidLine(n int) error {
-	return fmt.Errorf("line %d is not valid YAML; check its indentation, quotes and brackets, and write a Windows path in single quotes", n)
+	return fmt.Errorf(
+		"line %d is not valid YAML; check its indentation, quotes and brackets, and write a Windows path in single quotes",
+		n,
+	)
 }

@@ -28,7 +28,10 @@ type tlcpSection struct {
 
 // pair returns the options of a connection. fillSlots adds its files.
 func (t *tlcpSection) pair(c Connection) *TLCP {
-	return &TLCP{OneClientCertificate: slices.Contains(t.OneClientCertificate, c), SignMessages: slices.Contains(t.SignMessages, c)}
+	return &TLCP{
+		OneClientCertificate: slices.Contains(t.OneClientCertificate, c),
+		SignMessages:         slices.Contains(t.SignMessages, c),
+	}
 }
 
 // add records the options of a connection, and reports whether it speaks TLCP.
@@ -49,7 +52,11 @@ func (t *tlcpSection) add(c Connection, pair *TLCP, requireClient bool) bool {
 }
 
 func (c *Config) pairs() map[Connection]**TLCP {
-	return map[Connection]**TLCP{ClusterConnection: &c.Cluster.TLCP, FederationConnection: &c.Federation.TLCP, APIConnection: &c.API.TLCP}
+	return map[Connection]**TLCP{
+		ClusterConnection:    &c.Cluster.TLCP,
+		FederationConnection: &c.Federation.TLCP,
+		APIConnection:        &c.API.TLCP,
+	}
 }
 
 // file returns the YAML form of c.
@@ -113,7 +120,8 @@ func (f *file) config() (*Config, error) {
 	}
 	c.API.Console = nil
 	if t.Console != "" {
-		c.API.Console = &Console{t.Console, pair(ConsoleConnection, console), len(t.RequireClientCertificate) > 0} // it serves the API too
+		// it serves the API too
+		c.API.Console = &Console{t.Console, pair(ConsoleConnection, console), len(t.RequireClientCertificate) > 0}
 	}
 	c.storeOptions = *t.pair(StoresConnection)
 	return c, p.err()

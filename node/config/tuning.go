@@ -73,7 +73,8 @@ func (c *Config) Tune(text string) error {
 	for pair := range strings.FieldsSeq(text) {
 		name, value, _ := strings.Cut(pair, "=")
 		if strings.HasPrefix(value, "-") || !scan(value, all[name]) {
-			return fmt.Errorf("%s has %.40q, want NAME=VALUE with one of %s", TuningVariable, pair, strings.Join(slices.Sorted(maps.Keys(all)), ", "))
+			return fmt.Errorf("%s has %.40q, want NAME=VALUE with one of %s",
+				TuningVariable, pair, strings.Join(slices.Sorted(maps.Keys(all)), ", "))
 		}
 	}
 	c.fillConstants() // a timer of 0 would spin

@@ -29,7 +29,12 @@ type node struct {
 }
 
 func newNode(t *testing.T) *node {
-	n := &node{World: trusttest.NewWorld(trusttest.Config{Time: 1_800_000_000}), t: t, dir: t.TempDir(), asked: func() {}}
+	n := &node{
+		World: trusttest.NewWorld(trusttest.Config{Time: 1_800_000_000}),
+		t:     t,
+		dir:   t.TempDir(),
+		asked: func() {},
+	}
 	n.Admit("310000")
 	n.inForce = n.NextNational(nil)
 	n.open()
@@ -71,7 +76,8 @@ func (n *node) mustPost(d *national.Document, key *sm2sig.PrivateKey, inForce ui
 		got = append(got, d.Missing)
 	}
 	if err != nil || n.inForce.Sequence != inForce || fmt.Sprint(got) != fmt.Sprint(missing) {
-		n.t.Fatalf("Post() = %v, with list %d in force and %v missing, want list %d and %v", err, n.inForce.Sequence, got, inForce, missing)
+		n.t.Fatalf("Post() = %v, with list %d in force and %v missing, want list %d and %v",
+			err, n.inForce.Sequence, got, inForce, missing)
 	}
 }
 
@@ -165,7 +171,13 @@ func TestSignerFillsOnlyTheirOwnSlot(t *testing.T) {
 	honest := n.Successor(n.inForce, nil)
 	n.mustPost(honest, n.NationalKeys[0], 1, 1)
 	for i := range 10 {
-		n.mustPost(n.Successor(n.inForce, func(l *national.List) { l.Issued += trust.Time(i + 1) }), n.NationalKeys[1], 1, 1, 1)
+		n.mustPost(
+			n.Successor(n.inForce, func(l *national.List) { l.Issued += trust.Time(i + 1) }),
+			n.NationalKeys[1],
+			1,
+			1,
+			1,
+		)
 	}
 	if n.stored() != 2 {
 		t.Errorf("%d signatures are stored, want 2", n.stored())
@@ -208,7 +220,9 @@ func TestObsoleteSlotsAreDeleted(t *testing.T) {
 		n.mustPost(d, n.NationalKeys[1], d.Sequence)
 	}
 	added := trusttest.Must(sm2sig.Generate(nil))
-	fourth := n.Successor(third, func(l *national.List) { l.Keys[2] = trusttest.Must(national.NewKey(added, national.RoleNational, "")) })
+	fourth := n.Successor(third, func(l *national.List) {
+		l.Keys[2] = trusttest.Must(national.NewKey(added, national.RoleNational, ""))
+	})
 	n.mustPost(fourth, n.NationalKeys[0], 3, 1)
 	n.mustPost(fourth, added, 3, 1)
 	if n.stored() != 2 {

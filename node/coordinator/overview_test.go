@@ -110,7 +110,9 @@ func TestWhatIsDue(t *testing.T) {
 		"list ends": {func(s *scene) { s.later(29 * trusttest.Day) }, api.LevelUrgent, "national-list"},
 		"emergency before a warning": {func(s *scene) {
 			s.config.Warnings = func() []api.ChangeWarning { return []api.ChangeWarning{{Province: second}} }
-			s.config.Drafts = func() []api.NationalDraft { return []api.NationalDraft{{Number: 3, Missing: 1, Emergency: true}} }
+			s.config.Drafts = func() []api.NationalDraft {
+				return []api.NationalDraft{{Number: 3, Missing: 1, Emergency: true}}
+			}
 		}, api.LevelUrgent, "emergency, changes 320000"},
 	} {
 		s := newScene()

@@ -32,15 +32,36 @@ func TestBadBatches(t *testing.T) {
 	}).Result(), http.StatusConflict, "wrong-number").Expected
 	now := trust.TimeOf(time.Now())
 	signed := func(change func(*statuslog.Batch)) apitest.Request {
-		b := statuslog.Batch{Province: sample.Code, Authority: w.Own.Code, Number: number, Time: now, Events: apitest.Revoked(one, two)}
+		b := statuslog.Batch{
+			Province:  sample.Code,
+			Authority: w.Own.Code,
+			Number:    number,
+			Time:      now,
+			Events:    apitest.Revoked(one, two),
+		}
 		change(&b)
-		return apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken, Body: string(apitest.Must[[]byte](t)(b.Sign(w.Own.StatusKey)))}
+		return apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.BatchesPath,
+			Kind:   api.BatchType,
+			Token:  w.OwnToken,
+			Body:   string(apitest.Must[[]byte](t)(b.Sign(w.Own.StatusKey))),
+		}
 	}
 	events := func(change func(e []api.Event)) apitest.Request {
-		all := []api.Event{{Handle: fmt.Sprintf("%x", one), Status: "revoked"}, {Handle: fmt.Sprintf("%x", two), Status: "revoked"}}
+		all := []api.Event{
+			{Handle: fmt.Sprintf("%x", one), Status: "revoked"},
+			{Handle: fmt.Sprintf("%x", two), Status: "revoked"},
+		}
 		change(all)
 		body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: all}))
-		return apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: w.OperatedToken, Body: string(body)}
+		return apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.BatchesPath,
+			Kind:   route.JSONType,
+			Token:  w.OperatedToken,
+			Body:   string(body),
+		}
 	}
 	handle := fmt.Sprintf("%x", one)
 	nullDate := events(func(e []api.Event) { e[1].Effective = new(trust.Time(1)) }) // Marshal would omit zero
@@ -52,25 +73,127 @@ func TestBadBatches(t *testing.T) {
 		code   string
 		detail string
 	}{
-		{"the second event has no status", events(func(e []api.Event) { e[1].Status = "" }), 400, "malformed", "events[1]"},
-		{"the second event has a bad handle", events(func(e []api.Event) { e[1].Handle = "ab" }), 400, "malformed", "events[1]"},
-		{"the second event is of the future", events(func(e []api.Event) { e[1].Effective = new(now.Add(time.Hour)) }), 422, "from-future", "event 1"},
+		{
+			"the second event has no status",
+			events(func(e []api.Event) { e[1].Status = "" }),
+			400,
+			"malformed",
+			"events[1]",
+		},
+		{
+			"the second event has a bad handle",
+			events(func(e []api.Event) { e[1].Handle = "ab" }),
+			400,
+			"malformed",
+			"events[1]",
+		},
+		{
+			"the second event is of the future",
+			events(func(e []api.Event) { e[1].Effective = new(now.Add(time.Hour)) }),
+			422,
+			"from-future",
+			"event 1",
+		},
 		{"the second event has a null date", nullDate, 400, "malformed", "effective is before"},
-		{"the second event says the same of the same", events(func(e []api.Event) { e[1].Handle = handle }), 422, "contradiction", "events 0 and 1"},
-		{"the second event links to nowhere", events(func(e []api.Event) { e[1].Predecessor = &api.Link{Province: "330000", Subject: trust.Subject{1}} }), 400, "malformed", "event 1"},
-		{"the second event corrects what is to come", events(func(e []api.Event) { e[1].Corrects = &api.Position{Position: 1 << 40} }), 400, "malformed", ""},
-		{"a seal is named by a handle", events(func(e []api.Event) { e[1].Kind = "seal" }), 400, "malformed", "exactly one of seal and subject"},
-		{"the second event ended before it began", events(func(e []api.Event) { e[1].Expires = -2208988800 }), 400, "malformed", "event 1: expires is not after effective"},
-		{"signed: the second event ends as it begins", signed(func(b *statuslog.Batch) { b.Events[1].Expires = b.Events[1].Effective }), 400, "malformed", "event 1: expires is not after effective"},
-		{"signed: the second event is of the year 1", signed(func(b *statuslog.Batch) { b.Events[1].Effective = -62135596800 }), 400, "malformed", "event 1: effective is before 1970-01-02"},
-		{"signed: the second event is of the future", signed(func(b *statuslog.Batch) { b.Events[1].Effective = now.Add(time.Hour) }), 422, "from-future", "event 1"},
-		{"signed: the second event corrects what is to come", signed(func(b *statuslog.Batch) { b.Events[1].Corrects = &statuslog.EventRef{Position: 1 << 40} }), 400, "malformed", ""},
-		{"signed in the future", signed(func(b *statuslog.Batch) { b.Time = now.Add(time.Hour) }), 422, "from-future", ""},
-		{"another province's", signed(func(b *statuslog.Batch) { b.Province = "330000" }), 403, "foreign-province", "330000"},
-		{"another authority's", signed(func(b *statuslog.Batch) { b.Authority = w.Operated.Code }), 403, "forbidden", ""},
+		{
+			"the second event says the same of the same",
+			events(func(e []api.Event) { e[1].Handle = handle }),
+			422,
+			"contradiction",
+			"events 0 and 1",
+		},
+		{
+			"the second event links to nowhere",
+			events(func(e []api.Event) { e[1].Predecessor = &api.Link{Province: "330000", Subject: trust.Subject{1}} }),
+			400,
+			"malformed",
+			"event 1",
+		},
+		{
+			"the second event corrects what is to come",
+			events(func(e []api.Event) { e[1].Corrects = &api.Position{Position: 1 << 40} }),
+			400,
+			"malformed",
+			"",
+		},
+		{
+			"a seal is named by a handle",
+			events(func(e []api.Event) { e[1].Kind = "seal" }),
+			400,
+			"malformed",
+			"exactly one of seal and subject",
+		},
+		{
+			"the second event ended before it began",
+			events(func(e []api.Event) { e[1].Expires = -2208988800 }),
+			400,
+			"malformed",
+			"event 1: expires is not after effective",
+		},
+		{
+			"signed: the second event ends as it begins",
+			signed(func(b *statuslog.Batch) { b.Events[1].Expires = b.Events[1].Effective }),
+			400,
+			"malformed",
+			"event 1: expires is not after effective",
+		},
+		{
+			"signed: the second event is of the year 1",
+			signed(func(b *statuslog.Batch) { b.Events[1].Effective = -62135596800 }),
+			400,
+			"malformed",
+			"event 1: effective is before 1970-01-02",
+		},
+		{
+			"signed: the second event is of the future",
+			signed(func(b *statuslog.Batch) { b.Events[1].Effective = now.Add(time.Hour) }),
+			422,
+			"from-future",
+			"event 1",
+		},
+		{
+			"signed: the second event corrects what is to come",
+			signed(func(b *statuslog.Batch) { b.Events[1].Corrects = &statuslog.EventRef{Position: 1 << 40} }),
+			400,
+			"malformed",
+			"",
+		},
+		{
+			"signed in the future",
+			signed(func(b *statuslog.Batch) { b.Time = now.Add(time.Hour) }),
+			422,
+			"from-future",
+			"",
+		},
+		{
+			"another province's",
+			signed(func(b *statuslog.Batch) { b.Province = "330000" }),
+			403,
+			"foreign-province",
+			"330000",
+		},
+		{
+			"another authority's",
+			signed(func(b *statuslog.Batch) { b.Authority = w.Operated.Code }),
+			403,
+			"forbidden",
+			"",
+		},
 		{"one number too far", signed(func(b *statuslog.Batch) { b.Number++ }), 409, "wrong-number", ""},
-		{"one number too low", signed(func(b *statuslog.Batch) { b.Number = max(number, 2) - 1 }), 409, "wrong-number", ""},
-		{"as if the operator had signed", signed(func(b *statuslog.Batch) { b.Operator = true }), 403, "unknown-key", "only the cluster"},
+		{
+			"one number too low",
+			signed(func(b *statuslog.Batch) { b.Number = max(number, 2) - 1 }),
+			409,
+			"wrong-number",
+			"",
+		},
+		{
+			"as if the operator had signed",
+			signed(func(b *statuslog.Batch) { b.Operator = true }),
+			403,
+			"unknown-key",
+			"only the cluster",
+		},
 	} {
 		if c.name == "one number too low" && number == 1 {
 			continue // there is none below 1
@@ -113,7 +236,12 @@ func TestRedundantEvents(t *testing.T) {
 					},
 				})))
 			} else {
-				probe := apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken}
+				probe := apitest.Request{
+					Method: http.MethodPost,
+					Path:   apitest.BatchesPath,
+					Kind:   api.BatchType,
+					Token:  w.OwnToken,
+				}
 				probe.Body = string(is.Batch(1<<40, e))
 				number := apitest.WantProblem(t, f.Send(probe).Result(), http.StatusConflict, "wrong-number").Expected
 				in.Kind = api.BatchType
@@ -129,7 +257,9 @@ func TestRedundantEvents(t *testing.T) {
 		want := func(what string, status statuslog.Status, since trust.Time) {
 			t.Helper()
 			var s api.CredentialStatus
-			apitest.Read(t, f.Send(apitest.Request{Path: fmt.Sprintf("/v1/credentials/status?province=310000&handle=%x", handle)}), &s)
+			apitest.Read(t, f.Send(apitest.Request{
+				Path: fmt.Sprintf("/v1/credentials/status?province=310000&handle=%x", handle),
+			}), &s)
 			if len(s.Statuses) != 1 || s.Statuses[0].Status != status || s.Statuses[0].Since != since {
 				t.Errorf("%s: status %+v, want %s since %s", what, s.Statuses, status, since)
 			}

@@ -24,7 +24,8 @@ var errMediaType = route.Unsupported("Unsupported media type")
 // StatusLog appends status batches. A receipt means that the batch is durable in the cluster.
 type StatusLog interface {
 	AppendSigned(ctx context.Context, batch *statuslog.SignedBatch) (consensus.Receipt, error)
-	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error) // key is optional
+	// key is optional
+	AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error)
 	AppendAs(ctx context.Context, authority string, number uint64, events []statuslog.Event) (consensus.Receipt, error)
 }
 
@@ -51,7 +52,8 @@ func (h *Handler) push(c *route.Call) error {
 	}
 	if wait {
 		if err := h.awaitPublished(c.R.Context(), receipt); err != nil {
-			c.Log.Info("a batch is durable but no other province has confirmed it", "position", receipt.Position, "error", err)
+			c.Log.Info("a batch is durable but no other province has confirmed it",
+				"position", receipt.Position, "error", err)
 			return notPublished(resp)
 		}
 	}
@@ -60,9 +62,14 @@ func (h *Handler) push(c *route.Call) error {
 
 // overruled returns the indexes of the appended events that tried to replace a final status with one that is not final. It ignores later
 // batches, so a repeated request gets the same result.
-func (h *Handler) overruled(ctx context.Context, receipt consensus.Receipt, events []statuslog.Event) (indexes []int, err error) {
+func (h *Handler) overruled(
+	ctx context.Context,
+	receipt consensus.Receipt,
+	events []statuslog.Event,
+) (indexes []int, err error) {
 	reversible := func(e statuslog.Event) bool {
-		return (e.Kind == statuslog.KindCredential || e.Kind == statuslog.KindFile || e.Kind == statuslog.KindSeal) && !e.Status.Final()
+		return (e.Kind == statuslog.KindCredential || e.Kind == statuslog.KindFile || e.Kind == statuslog.KindSeal) &&
+			!e.Status.Final()
 	}
 	if !slices.ContainsFunc(events, reversible) {
 		return nil, nil
@@ -102,21 +109,33 @@ func (h *Handler) awaitPublished(ctx context.Context, receipt consensus.Receipt)
 // notPublished is the error for a durable batch that no other province has confirmed. It includes the receipt, so that the client does
 // not resend the batch under another number.
 func notPublished(receipt api.Receipt) error {
-	p := route.NewProblem(http.StatusGatewayTimeout, "not-published", "Durable in the cluster; no other province has confirmed it in time",
-		fmt.Sprintf("the batch is at position %d; send it again to keep waiting", receipt.Position))
+	p := route.NewProblem(
+		http.StatusGatewayTimeout,
+		"not-published",
+		"Durable in the cluster; no other province has confirmed it in time",
+		fmt.Sprintf("the batch is at position %d; send it again to keep waiting", receipt.Position),
+	)
 	p.Receipt = &receipt
 	return p
 }
 
 // receiptOf returns the signed receipt. A failure to sign is only logged: the batch is durable, and the client must learn that.
 func (h *Handler) receiptOf(log *slog.Logger, r consensus.Receipt) api.Receipt {
-	statement := receipt.Batch{Province: h.Province, Authority: r.Authority, Number: r.Number, Digest: r.Digest, Position: r.Position, Recorded: r.Recorded}
+	statement := receipt.Batch{
+		Province:  h.Province,
+		Authority: r.Authority,
+		Number:    r.Number,
+		Digest:    r.Digest,
+		Position:  r.Position,
+		Recorded:  r.Recorded,
+	}
 	var envelope []byte
 	var err error
 	if n := h.Source.View().National; n != nil {
 		envelope, err = statement.Sign(&n.List, h.HeadKeys)
 	}
-	if err != nil && err != receipt.ErrNoKey { // a node without a listed key cannot sign heads either, which has its own alarm
+	// a node without a listed key cannot sign heads either, which has its own alarm
+	if err != nil && err != receipt.ErrNoKey {
 		log.Warn("the receipt of a batch is unsigned", "position", r.Position, "error", err)
 	}
 	return api.Receipt{

@@ -66,7 +66,8 @@ func readRequest(c *route.Call, body []byte) (*api.Events, error) {
 // proposal.
 func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct bool) (*change, error) {
 	if in.Number != 0 && (!direct || key != "" || in.Revision != trust.Digest{}) {
-		return nil, trust.Refuse(trust.Malformed, "number: not allowed in a proposal, with a revision or with an %s", api.IdempotencyKey)
+		return nil, trust.Refuse(trust.Malformed, "number: not allowed in a proposal, with a revision or with an %s",
+			api.IdempotencyKey)
 	}
 	level := ""
 	conditional := in.Revision != trust.Digest{}
@@ -84,7 +85,8 @@ func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct b
 		return nil, err
 	}
 	for i := range ch.stated {
-		if in.Events[i].Identifier != "" || in.Events[i].File != (trust.Digest{}) { // the others have their subject in the entry
+		// the others have their subject in the entry
+		if in.Events[i].Identifier != "" || in.Events[i].File != (trust.Digest{}) {
 			c.Audit.NoteSubjects(ch.stated[i].Subject)
 		}
 	}
@@ -108,7 +110,13 @@ func (h *Handler) readEvents(c *route.Call, in *api.Events, key string, direct b
 
 // checkRevision rejects an event that was decided on an outdated history. Two concurrent requests may both pass. They share the
 // revision as their idempotency key, so the log takes only one.
-func (h *Handler) checkRevision(ctx context.Context, authority string, e statuslog.Event, revision trust.Digest, direct bool) error {
+func (h *Handler) checkRevision(
+	ctx context.Context,
+	authority string,
+	e statuslog.Event,
+	revision trust.Digest,
+	direct bool,
+) error {
 	log, err := h.Source.OwnLogAt(ctx, route.Linearizable, 0, h.Now())
 	if err != nil {
 		return err
@@ -132,7 +140,13 @@ func (h *Handler) checkEvents(v *registry.View, authority string, events ...stat
 	if v.National == nil {
 		return trust.Refuse(trust.NotReady, "no national list has been accepted")
 	}
-	b := statuslog.Batch{Province: h.Province, Authority: authority, Number: 1, Time: h.Now(), Events: slices.Clone(events)}
+	b := statuslog.Batch{
+		Province:  h.Province,
+		Authority: authority,
+		Number:    1,
+		Time:      h.Now(),
+		Events:    slices.Clone(events),
+	}
 	for i := range b.Events {
 		b.Events[i].Effective = cmp.Or(b.Events[i].Effective, b.Time)
 	}
@@ -200,17 +214,28 @@ func (h *Handler) previewOne(log *route.OwnLog, in *api.Events) (out api.EventPr
 			return api.EventPreview{}, err
 		}
 		if limited(e) && statuslog.HistoryLength(entries) >= statuslog.MaxHistory {
-			return api.EventPreview{}, trust.Refuse(state.Conflict, "its subject has %d events, so only a final status is accepted", statuslog.MaxHistory)
+			return api.EventPreview{}, trust.Refuse(
+				state.Conflict,
+				"its subject has %d events, so only a final status is accepted",
+				statuslog.MaxHistory,
+			)
 		}
 		out.Approval = out.Approval || state.NeedsApproval(e) || slices.ContainsFunc(entries, state.VoidFinal)
 	}
 	e := ch.events[0]
 	now := log.Now
 	e.Effective = cmp.Or(e.Effective, now)
-	next := statuslog.Entry{Ref: statuslog.EventRef{Position: statuslog.MaxNumber}, Authority: in.Authority, Recorded: now, Event: e}
+	next := statuslog.Entry{
+		Ref:       statuslog.EventRef{Position: statuslog.MaxNumber},
+		Authority: in.Authority,
+		Recorded:  now,
+		Event:     e,
+	}
 	out.Subject = e.Subject
 	out.Status = statuslog.Fold(append(slices.Clip(entries), next), max(now, e.Effective)).Status
-	out.Logged = slices.ContainsFunc(entries, func(l statuslog.Entry) bool { return !l.Void && l.Status == e.Status && l.Effective == e.Effective })
+	out.Logged = slices.ContainsFunc(entries, func(l statuslog.Entry) bool {
+		return !l.Void && l.Status == e.Status && l.Effective == e.Effective
+	})
 	out.Implied = len(ch.events) - 1
 	out.Warnings = ch.warnings
 	return out, nil

@@ -30,24 +30,38 @@ func TestImportCRL(t *testing.T) {
 	now := trust.TimeOf(time.Now())
 	var entries []certs.RevokedEntry
 	for i := range 4 * statuslog.MaxEvents {
-		entries = append(entries, certs.RevokedEntry{SerialDER: serialOf(i), Revoked: now - 1000, Reason: certs.KeyCompromise})
+		entries = append(entries, certs.RevokedEntry{
+			SerialDER: serialOf(i),
+			Revoked:   now - 1000,
+			Reason:    certs.KeyCompromise,
+		})
 	}
 	for i := range statuslog.MaxEvents + 10 { // more events than fit in one batch
-		entries = append(entries, certs.RevokedEntry{SerialDER: serialOf(1<<20 + i), Revoked: now - 1000, Reason: certs.CertificateHold})
+		entries = append(entries, certs.RevokedEntry{
+			SerialDER: serialOf(1<<20 + i),
+			Revoked:   now - 1000,
+			Reason:    certs.CertificateHold,
+		})
 	}
 	first := crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(5, now-100, entries...))
 	var a api.CRLImport
 	busy := w.FrontWith(t, func(c *apitest.Config) { c.Issuing.StatusLog = &busyLog{c.Issuing.StatusLog, 1} })
 	apitest.Read(t, busy.Send(first), &a)
 	if a.Complete || a.New != statuslog.MaxEvents || len(a.Receipts) != 1 {
-		t.Fatalf("busy after one batch: complete %v, %d new, %d receipts, want that batch", a.Complete, a.New, len(a.Receipts))
+		t.Fatalf("busy after one batch: complete %v, %d new, %d receipts, want that batch",
+			a.Complete, a.New, len(a.Receipts))
 	}
 	if got := busy.Send(first).Code; got != http.StatusServiceUnavailable {
 		t.Fatalf("busy without progress: status %d, want 503", got)
 	}
 	apitest.Read(t, f.Send(first), &a)
-	if a.Complete || a.New != issuing.MaxCRLEvents || len(a.Receipts) != 4 || a.Entries != len(entries) || a.Number != "5" {
-		t.Fatalf("first answer: complete %v, %d new, %d receipts, %d entries", a.Complete, a.New, len(a.Receipts), a.Entries)
+	if a.Complete ||
+		a.New != issuing.MaxCRLEvents ||
+		len(a.Receipts) != 4 ||
+		a.Entries != len(entries) ||
+		a.Number != "5" {
+		t.Fatalf("first answer: complete %v, %d new, %d receipts, %d entries",
+			a.Complete, a.New, len(a.Receipts), a.Entries)
 	}
 	apitest.Read(t, f.Send(first), &a)
 	if !a.Complete || a.New != 10 || len(a.Receipts) != 1 || a.Receipts[0].Count != 11 {
@@ -90,8 +104,17 @@ func TestImportCRL(t *testing.T) {
 	huge := crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(7, now))
 	huge.Body = "\x30\x84\x17\xd7\x84\x00" + huge.Body[4:]
 	stated := func(authority, kind string) apitest.Request {
-		in := api.Events{Authority: authority, Events: []api.Event{{Kind: kind, Subject: &trust.Subject{1}, Status: "valid", Expires: now + 1000}}}
-		return apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: w.OperatedToken, Body: string(apitest.Must[[]byte](t)(json.Marshal(in)))}
+		in := api.Events{
+			Authority: authority,
+			Events:    []api.Event{{Kind: kind, Subject: &trust.Subject{1}, Status: "valid", Expires: now + 1000}},
+		}
+		return apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.BatchesPath,
+			Kind:   route.JSONType,
+			Token:  w.OperatedToken,
+			Body:   string(apitest.Must[[]byte](t)(json.Marshal(in))),
+		}
 	}
 	for _, c := range []struct {
 		name   string
@@ -101,21 +124,68 @@ func TestImportCRL(t *testing.T) {
 	}{
 		{"a lower number", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(5, now)), 409, "rollback"},
 		{"an earlier time", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(8, now-60)), 409, "rollback"},
-		{"another one with the number", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(6, now-50)), 409, "equivocation"},
+		{
+			"another one with the number",
+			crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(6, now-50)),
+			409,
+			"equivocation",
+		},
 		{"a foreign CA's", foreign, 403, "unknown-authority"},
 		{"cut off", cut, 400, "malformed"},
 		{"ten million entries announced", huge, 400, "malformed"},
 		{"bad signature", bad, 403, "bad-signature"},
-		{"a delta with a negative base", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, extra(27, []byte{2, 1, 0xff})), 400, "malformed"},
-		{"indirect", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, extra(28, []byte{0x30, 3, 0x84, 1, 0xff})), 400, "malformed"},
+		{
+			"a delta with a negative base",
+			crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, extra(27, []byte{2, 1, 0xff})),
+			400,
+			"malformed",
+		},
+		{
+			"indirect",
+			crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, extra(28, []byte{0x30, 3, 0x84, 1, 0xff})),
+			400,
+			"malformed",
+		},
 		{"expired", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, expired), 422, "expired"},
-		{"from the future", crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(7, now.Add(time.Hour))), 422, "from-future"},
-		{"a lower number from another authority", crlRequest(t, w, apitest.CRLsPath, w.OwnToken, crl(5, now)), 409, "rollback"},
+		{
+			"from the future",
+			crlRequest(t, w, apitest.CRLsPath, w.OperatedToken, crl(7, now.Add(time.Hour))),
+			422,
+			"from-future",
+		},
+		{
+			"a lower number from another authority",
+			crlRequest(t, w, apitest.CRLsPath, w.OwnToken, crl(5, now)),
+			409,
+			"rollback",
+		},
 		{"a crl event without a CRL", stated(w.Operated.Code, "crl"), 400, "malformed"},
 		{"an event in the name of the CRLs", stated(statuslog.CRLAuthority, "certificate"), 403, "forbidden"},
 		{"no token", crlRequest(t, w, apitest.CRLsPath, "", crl(7, now)), 401, "unauthorized"},
-		{"as text", apitest.Request{Method: http.MethodPost, Path: apitest.CRLsPath, Kind: route.JSONType, Token: w.OwnToken, Body: "{}"}, 415, "unsupported-media-type"},
-		{"too large", apitest.Request{Method: http.MethodPost, Path: apitest.CRLsPath, Kind: api.CRLType, Token: w.OwnToken, Body: string(make([]byte, certs.MaxCRLSize+1))}, 413, "too-large"},
+		{
+			"as text",
+			apitest.Request{
+				Method: http.MethodPost,
+				Path:   apitest.CRLsPath,
+				Kind:   route.JSONType,
+				Token:  w.OwnToken,
+				Body:   "{}",
+			},
+			415,
+			"unsupported-media-type",
+		},
+		{
+			"too large",
+			apitest.Request{
+				Method: http.MethodPost,
+				Path:   apitest.CRLsPath,
+				Kind:   api.CRLType,
+				Token:  w.OwnToken,
+				Body:   string(make([]byte, certs.MaxCRLSize+1)),
+			},
+			413,
+			"too-large",
+		},
 	} {
 		before := w.Held()
 		t.Run(c.name, func(t *testing.T) { apitest.WantProblem(t, f.Send(c.in).Result(), c.status, c.code) })
@@ -140,7 +210,11 @@ func foreignCRL(t *testing.T, now trust.Time) []byte {
 	key := apitest.Must[*sm2sig.PrivateKey](t)(sm2sig.Generate(nil))
 	ca := certs.Template{CommonName: "foreign CA", CA: true, PathLen: -1, NotBefore: now - 1000, NotAfter: now + 1000}
 	der := apitest.Must[[]byte](t)(certs.SelfSigned(rand.Reader, ca, key))
-	return apitest.Must[[]byte](t)(certs.MakeCRL(certs.CRLTemplate{ThisUpdate: now, NextUpdate: now + 500}, apitest.Must[*certs.Certificate](t)(certs.Parse(der)), key))
+	return apitest.Must[[]byte](t)(certs.MakeCRL(
+		certs.CRLTemplate{ThisUpdate: now, NextUpdate: now + 500},
+		apitest.Must[*certs.Certificate](t)(certs.Parse(der)),
+		key,
+	))
 }
 
 // A busyLog accepts a number of writes and is then busy.
@@ -149,7 +223,11 @@ type busyLog struct {
 	room int
 }
 
-func (l *busyLog) AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (consensus.Receipt, error) {
+func (l *busyLog) AppendOnce(
+	ctx context.Context,
+	authority, key string,
+	events []statuslog.Event,
+) (consensus.Receipt, error) {
 	l.room--
 	if l.room < 0 {
 		return consensus.Receipt{}, consensus.ErrBusy

@@ -16,12 +16,23 @@ import (
 )
 
 func crl(number int64, made trust.Time, entries ...certs.RevokedEntry) certs.CRLTemplate {
-	return certs.CRLTemplate{Number: big.NewInt(number), ThisUpdate: made, NextUpdate: made.Add(24 * time.Hour), Entries: entries}
+	return certs.CRLTemplate{
+		Number:     big.NewInt(number),
+		ThisUpdate: made,
+		NextUpdate: made.Add(24 * time.Hour),
+		Entries:    entries,
+	}
 }
 
 func crlRequest(t *testing.T, w *apitest.World, path, token string, template certs.CRLTemplate) apitest.Request {
 	t.Helper()
-	return apitest.Request{Method: http.MethodPost, Path: path, Kind: api.CRLType, Token: token, Body: string(w.CA.CRL(template))}
+	return apitest.Request{
+		Method: http.MethodPost,
+		Path:   path,
+		Kind:   api.CRLType,
+		Token:  token,
+		Body:   string(w.CA.CRL(template)),
+	}
 }
 
 // serialOf returns a serial number that no test certificate has.
@@ -29,7 +40,10 @@ func serialOf(n int) []byte { return binary.BigEndian.AppendUint32([]byte{2, 5, 
 
 // TestOldOrForgedCRLIsRefused has a province of its own, because the numbers of a CA's CRLs only rise.
 func TestOldOrForgedCRLIsRefused(t *testing.T) {
-	p := apitest.Must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), Issuers: 2}))
+	p := apitest.Must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{
+		Dir:     filepath.Join(t.TempDir(), "data"),
+		Issuers: 2,
+	}))
 	defer p.Close()
 	w := *apitest.Open(t)
 	w.Province = p

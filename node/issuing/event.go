@@ -29,7 +29,9 @@ func convertEvents(in *api.Events, names route.Names) ([]statuslog.Event, error)
 
 // faultAt blames the event with index i for err, unless the fault is the node's.
 func faultAt(i int, err error) error {
-	if errors.Is(err, route.ErrNoSubjectKey) || errors.Is(err, route.ErrSubjectKeyMissing) || errors.Is(err, consensus.ErrClosed) {
+	if errors.Is(err, route.ErrNoSubjectKey) ||
+		errors.Is(err, route.ErrSubjectKeyMissing) ||
+		errors.Is(err, consensus.ErrClosed) {
 		return err
 	}
 	return route.Malformed(fmt.Sprintf("events[%d]", i), err)

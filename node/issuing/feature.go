@@ -53,7 +53,10 @@ func Feature(cfg FeatureConfig) feature.Feature {
 			return nil
 		},
 		Routes: func(s *route.Shared) []route.Route { return New(s, c).Routes() },
-		Calls:  []feature.Call{feature.Serve(callPublished, p.servePublished), feature.Serve(callConfirmations, p.serveConfirmations)},
+		Calls: []feature.Call{
+			feature.Serve(callPublished, p.servePublished),
+			feature.Serve(callConfirmations, p.serveConfirmations),
+		},
 	}
 }
 

@@ -20,7 +20,13 @@ func TestStatusOfAFile(t *testing.T) {
 	k := newKeyed(t)
 	file := trust.Digest{7}
 	post := func(path, token string, body any) apitest.Request {
-		return apitest.Request{Method: http.MethodPost, Path: path, Kind: route.JSONType, Token: token, Body: string(apitest.Must[[]byte](t)(strictjson.Marshal(body)))}
+		return apitest.Request{
+			Method: http.MethodPost,
+			Path:   path,
+			Kind:   route.JSONType,
+			Token:  token,
+			Body:   string(apitest.Must[[]byte](t)(strictjson.Marshal(body))),
+		}
 	}
 	says := func(events ...api.Event) apitest.Request {
 		return post(apitest.BatchesPath, k.OperatedToken, api.Events{Authority: k.Operated.Code, Events: events})
@@ -36,7 +42,10 @@ func TestStatusOfAFile(t *testing.T) {
 
 	var own, other api.CredentialStatus
 	apitest.Read(t, f.Send(asks(k.OperatedToken)), &own)
-	if len(own.Statuses) != 1 || own.Statuses[0].Status != statuslog.StatusSuspended || len(own.Affirmations) != 1 || own.Subject != k.one.File(file) {
+	if len(own.Statuses) != 1 ||
+		own.Statuses[0].Status != statuslog.StatusSuspended ||
+		len(own.Affirmations) != 1 ||
+		own.Subject != k.one.File(file) {
 		t.Errorf("the authority's lookup = %+v, want a suspension under the earlier key, and an affirmation", own)
 	}
 	apitest.Read(t, f.Send(asks(k.OwnToken)), &other)
@@ -49,8 +58,10 @@ func TestStatusOfAFile(t *testing.T) {
 		apitest.WantProblem(t, k.holding(k.two).Send(in).Result(), http.StatusServiceUnavailable, "subject-key-missing")
 	}
 	for _, e := range []api.Event{
-		{File: file, Kind: "credential", Status: "revoked"}, {File: file, Kind: "affirmation", Status: "revoked"},
-		{File: file, Identifier: apitest.Licence, Status: "revoked"}, {Kind: "file", Handle: "00112233445566778899aabbccddeeff", Status: "revoked"},
+		{File: file, Kind: "credential", Status: "revoked"},
+		{File: file, Kind: "affirmation", Status: "revoked"},
+		{File: file, Identifier: apitest.Licence, Status: "revoked"},
+		{Kind: "file", Handle: "00112233445566778899aabbccddeeff", Status: "revoked"},
 	} {
 		apitest.WantProblem(t, f.Send(says(e)).Result(), http.StatusBadRequest, "malformed")
 	}

@@ -22,11 +22,17 @@ func FuzzEvents(f *testing.F) {
 		`{"handle":"` + handle + `","status":"revoked"}`,
 		`{"subject":"` + subject + `","status":"吊销","kind":"certificate","effective":"2026-01-01T00:00:00Z"}`,
 		`{"handle":"` + handle + `","status":"06","successor":{"province":"330000","subject":"` + subject + `"}}`,
-		`{"handle":"` + handle + `","status":"valid","corrects":{"position":1,"index":0},"reason":"r","sourceCode":"s"}`,
-		`{"identifier":"1.2.156.3005.2.X","status":"revoked"}`, `{"identifier":"1 2","status":"revoked"}`,
-		`{"file":"` + subject + `","kind":"affirmation","status":"valid"}`, `{"file":"` + subject + `","kind":"credential","status":"valid"}`,
+		`{"handle":"` + handle +
+			`","status":"valid","corrects":{"position":1,"index":0},"reason":"r","sourceCode":"s"}`,
+		`{"identifier":"1.2.156.3005.2.X","status":"revoked"}`,
+		`{"identifier":"1 2","status":"revoked"}`,
+		`{"file":"` + subject + `","kind":"affirmation","status":"valid"}`,
+		`{"file":"` + subject + `","kind":"credential","status":"valid"}`,
 		`{"identifier":"1","kind":"seal","status":"revoked"}`,
-		`{"handle":"` + handle + `","subject":"` + subject + `","status":"revoked"}`, `{"status":"revoked"}`, `null`, `{}`,
+		`{"handle":"` + handle + `","subject":"` + subject + `","status":"revoked"}`,
+		`{"status":"revoked"}`,
+		`null`,
+		`{}`,
 	} {
 		f.Add([]byte(`{"authority":"A","events":[` + event + `]}`))
 	}

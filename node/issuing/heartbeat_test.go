@@ -42,12 +42,25 @@ func TestHeartbeats(t *testing.T) {
 	}
 	f := w.FrontWith(t, func(c *apitest.Config) { c.Audit = audit })
 	post := func(path, token, kind string, body []byte) *httptest.ResponseRecorder {
-		return f.Send(apitest.Request{Method: http.MethodPost, Path: path, Kind: kind, Token: token, Body: string(body)})
+		return f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   path,
+			Kind:   kind,
+			Token:  token,
+			Body:   string(body),
+		})
 	}
 	sign := func(token string) api.IssuerHeartbeat {
 		var p api.AuthorityProfile
 		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/authority", Token: token}), &p)
-		return api.IssuerHeartbeat{Version: api.HeartbeatVersion, Province: sample.Code, Authority: p.Authority, Generation: p.Generation, Time: trust.TimeOf(time.Now()), Batch: p.LastBatch}
+		return api.IssuerHeartbeat{
+			Version:    api.HeartbeatVersion,
+			Province:   sample.Code,
+			Authority:  p.Authority,
+			Generation: p.Generation,
+			Time:       trust.TimeOf(time.Now()),
+			Batch:      p.LastBatch,
+		}
 	}
 	code, _ := w.Own.Issue()
 	judge := func() (v verdict.Verdict) {
@@ -60,7 +73,12 @@ func TestHeartbeats(t *testing.T) {
 	plain := trusttest.Must(strictjson.Marshal(own))
 	signed := trusttest.Must(own.Sign(w.Own.StatusKey))
 	apitest.WantProblem(t, post(path, w.OwnToken, route.JSONType, plain).Result(), http.StatusForbidden, "unknown-key")
-	apitest.WantProblem(t, post(path, w.OwnToken, api.EnvelopeType, trusttest.Must(own.Sign(w.Own.Key))).Result(), http.StatusForbidden, "bad-signature")
+	apitest.WantProblem(
+		t,
+		post(path, w.OwnToken, api.EnvelopeType, trusttest.Must(own.Sign(w.Own.Key))).Result(),
+		http.StatusForbidden,
+		"bad-signature",
+	)
 	for kind, body := range map[string][]byte{route.JSONType: plain, api.EnvelopeType: signed} {
 		apitest.WantProblem(t, post(path, w.OperatedToken, kind, body).Result(), http.StatusForbidden, "forbidden")
 	}

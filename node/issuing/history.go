@@ -78,7 +78,10 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 	named := api.Event{Handle: in.Handle, Identifier: in.Identifier, Subject: in.Subject}
 	if in.Credential == "" {
 		named.Status = statuslog.StatusValid.String()
-		events, err := convertEvents(&api.Events{Events: []api.Event{named}}, h.Keys.Resolver(log, c.Principal.Authority))
+		events, err := convertEvents(
+			&api.Events{Events: []api.Event{named}},
+			h.Keys.Resolver(log, c.Principal.Authority),
+		)
 		if err == nil {
 			resp.Subject = events[0].Subject
 			resp.Identifier = in.Identifier
@@ -93,7 +96,13 @@ func (h *Handler) identify(c *route.Call, log *route.OwnLog, in api.HistoryReque
 	}
 	work := budget.New(verdict.MaxWork, c.R.Context().Done())
 	parsed, parseErr := formats.Read(in.Credential, work)
-	verifier := verify.Verifier{View: log.View, Status: log.ReadTx, SubjectKeys: h.Keys.Held, Now: h.Now, Audit: c.Audit}
+	verifier := verify.Verifier{
+		View:        log.View,
+		Status:      log.ReadTx,
+		SubjectKeys: h.Keys.Held,
+		Now:         h.Now,
+		Audit:       c.Audit,
+	}
 	resp.Verdict = verifier.Conclude(verdict.Input{Budget: work}, parsed, parseErr)
 	if issuer := resp.Verdict.Issuer; issuer != nil {
 		if resp.Foreign = issuer.Province != h.Province || issuer.Authority != c.Principal.Authority; !resp.Foreign {

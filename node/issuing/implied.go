@@ -23,7 +23,9 @@ type change struct {
 
 // mayImply reports whether the log decides which events e stands for.
 func mayImply(e api.Event) bool {
-	return e.File != trust.Digest{} || e.LocalNumber != "" || (e.Identifier != "" && (e.Subject != nil || statement.Version(e.Identifier) > 1))
+	return e.File != trust.Digest{} ||
+		e.LocalNumber != "" ||
+		(e.Identifier != "" && (e.Subject != nil || statement.Version(e.Identifier) > 1))
 }
 
 // states implements statement.Log for one authority.
@@ -124,7 +126,8 @@ func (s states) expandProposal(ch *change) error {
 		}
 		then := s
 		then.before = p.Position
-		if then.expand(ch) == nil && (&state.OpenProposal{Authority: s.authority, Key: ch.key, Events: ch.events}).ID() == p.ID {
+		if then.expand(ch) == nil &&
+			(&state.OpenProposal{Authority: s.authority, Key: ch.key, Events: ch.events}).ID() == p.ID {
 			return nil
 		}
 	}

@@ -29,7 +29,13 @@ func TestImpliedEvents(t *testing.T) {
 		return apitest.Must[identifier.Licence](t)(identifier.NewLicence(kind, k.Operated.Code, serial, version)).Text()
 	}
 	post := func(path, key string, body any) apitest.Request {
-		in := apitest.Request{Method: http.MethodPost, Path: path, Kind: route.JSONType, Token: k.OperatedToken, Body: string(apitest.Must[[]byte](t)(strictjson.Marshal(body)))}
+		in := apitest.Request{
+			Method: http.MethodPost,
+			Path:   path,
+			Kind:   route.JSONType,
+			Token:  k.OperatedToken,
+			Body:   string(apitest.Must[[]byte](t)(strictjson.Marshal(body))),
+		}
 		if key != "" {
 			in.Header = http.Header{api.IdempotencyKey: {key}}
 		}
@@ -51,10 +57,17 @@ func TestImpliedEvents(t *testing.T) {
 	}
 
 	t.Run("repeated", func(t *testing.T) {
-		in := of(api.Event{Identifier: id("A", 1), Status: "valid"}, api.Event{Identifier: id("A", 3), LocalNumber: "N1", Status: "suspended"})
+		in := of(api.Event{Identifier: id("A", 1), Status: "valid"}, api.Event{
+			Identifier:  id("A", 3),
+			LocalNumber: "N1",
+			Status:      "suspended",
+		})
 		first := push("a", in)
 		again := push("a", in)
-		if first.Count != 4 || again.Position != first.Position || again.Count != 4 || !slices.Equal(again.Overruled, []int{0}) {
+		if first.Count != 4 ||
+			again.Position != first.Position ||
+			again.Count != 4 ||
+			!slices.Equal(again.Overruled, []int{0}) {
 			t.Errorf("receipts %+v and %+v, want twice one batch of 4 events, the first overruled", first, again)
 		}
 		want(id("A", 1), "superseded")
@@ -62,7 +75,11 @@ func TestImpliedEvents(t *testing.T) {
 		want(identifier.LocalName(kind, k.Operated.Code, "N1"), "suspended")
 
 		var history api.History
-		apitest.Read(t, f.Send(post("/v1/credentials/history", "", api.HistoryRequest{Identifier: id("B", 2)})), &history)
+		apitest.Read(
+			t,
+			f.Send(post("/v1/credentials/history", "", api.HistoryRequest{Identifier: id("B", 2)})),
+			&history,
+		)
 		in = of(api.Event{Identifier: history.Identifier, Status: "revoked"})
 		in.Revision = history.Revision
 		first = push("", in)
@@ -101,19 +118,24 @@ func TestImpliedEvents(t *testing.T) {
 		file := trust.Digest{8}
 		local := identifier.LocalName(kind, k.Operated.Code, "N3")
 		push("", of(
-			api.Event{Kind: "affirmation", File: trust.Digest{7}, Identifier: id("E", 1), Status: "valid"}, // its pin has no link
+			// its pin has no link
+			api.Event{Kind: "affirmation", File: trust.Digest{7}, Identifier: id("E", 1), Status: "valid"},
 			api.Event{Kind: "affirmation", File: file, Identifier: id("E", 1), LocalNumber: "N3", Status: "valid"},
 		))
 		for _, step := range []struct {
 			event api.Event
 			want  string
 		}{
-			{api.Event{Identifier: id("F", 1), LocalNumber: "N3", Status: "suspended"}, "valid"}, // another licence has the same number
+			// another licence has the same number
+			{api.Event{Identifier: id("F", 1), LocalNumber: "N3", Status: "suspended"}, "valid"},
 			{api.Event{Identifier: local, Status: "revoked"}, "revoked"},
 		} {
 			push("", of(step.event))
 			var found api.CredentialStatus
-			apitest.Read(t, f.Send(post(apitest.StatusPath, "", api.StatusRequest{Province: sample.Code, File: file})), &found)
+			apitest.Read(t, f.Send(post(apitest.StatusPath, "", api.StatusRequest{
+				Province: sample.Code,
+				File:     file,
+			})), &found)
 			if got := found.Affirmations[0].Status.String(); got != step.want {
 				t.Errorf("the file after %+v = %s, want %s", step.event, got, step.want)
 			}
@@ -125,7 +147,10 @@ func TestImpliedEvents(t *testing.T) {
 		push("", of(api.Event{Kind: "affirmation", File: file, Identifier: id("D", 1), Status: "valid"}))
 		k.name(k.two, k.one)
 		var byFile, byName api.CredentialStatus
-		apitest.Read(t, f.Send(post(apitest.StatusPath, "", api.StatusRequest{Province: sample.Code, File: file})), &byFile)
+		apitest.Read(t, f.Send(post(apitest.StatusPath, "", api.StatusRequest{
+			Province: sample.Code,
+			File:     file,
+		})), &byFile)
 		apitest.Read(t, f.Send(k.asked(id("D", 1), k.OperatedToken)), &byName)
 		if linked := byFile.Affirmations[0].Licence; linked == nil || *linked != byName.Subject {
 			t.Errorf("the file is linked to %v, want %s, which the licence's next event gets", linked, byName.Subject)

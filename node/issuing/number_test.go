@@ -17,10 +17,23 @@ func TestNumberedRequest(t *testing.T) {
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/authority", Token: w.OperatedToken}), &profile)
 	next := profile.LastBatch + 1
 	request := func(number uint64, header http.Header) apitest.Request {
-		body := fmt.Sprintf(`{"authority":%q,"number":%d,"events":[{"handle":"%032d","status":"suspended"}]}`, w.Operated.Code, number, 84)
-		return apitest.Request{Method: http.MethodPost, Path: "/v1/status-batches", Kind: "application/json", Token: w.OperatedToken, Body: body, Header: header}
+		body := fmt.Sprintf(`{"authority":%q,"number":%d,"events":[{"handle":"%032d","status":"suspended"}]}`,
+			w.Operated.Code, number, 84)
+		return apitest.Request{
+			Method: http.MethodPost,
+			Path:   "/v1/status-batches",
+			Kind:   "application/json",
+			Token:  w.OperatedToken,
+			Body:   body,
+			Header: header,
+		}
 	}
-	apitest.WantProblem(t, f.Send(request(next, http.Header{api.IdempotencyKey: {"key"}})).Result(), http.StatusBadRequest, "malformed")
+	apitest.WantProblem(
+		t,
+		f.Send(request(next, http.Header{api.IdempotencyKey: {"key"}})).Result(),
+		http.StatusBadRequest,
+		"malformed",
+	)
 	apitest.WantProblem(t, f.Send(request(next+1, nil)).Result(), http.StatusConflict, "wrong-number")
 	var receipt api.Receipt
 	apitest.Read(t, f.Send(request(next, nil)), &receipt)

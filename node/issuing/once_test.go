@@ -20,10 +20,20 @@ func TestIdempotencyKey(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.Front(t)
 	push := func(keys []string, body string) apitest.Request {
-		return apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: w.OperatedToken, Body: body, Header: http.Header{api.IdempotencyKey: keys}}
+		return apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.BatchesPath,
+			Kind:   route.JSONType,
+			Token:  w.OperatedToken,
+			Body:   body,
+			Header: http.Header{api.IdempotencyKey: keys},
+		}
 	}
 	body := func(events ...api.Event) string {
-		return string(apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: events})))
+		return string(apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
+			Authority: w.Operated.Code,
+			Events:    events,
+		})))
 	}
 	_, one := apitest.Issue(t, w.Operated)
 	_, two := apitest.Issue(t, w.Operated)
@@ -58,7 +68,13 @@ func TestIdempotencyKey(t *testing.T) {
 		{"65 bytes", []string{strings.Repeat("k", 65)}, in, 400, "malformed"},
 		{"a blank", []string{"a " + apitest.Secret}, in, 400, "malformed"},
 		{"not ASCII", []string{"钥"}, in, 400, "malformed"},
-		{"refused under a new key", []string{"new"}, body(api.Event{Handle: fmt.Sprintf("%x", one), Status: "valid", Effective: new(trust.Time(32503680000))}), 422, "from-future"},
+		{
+			"refused under a new key",
+			[]string{"new"},
+			body(api.Event{Handle: fmt.Sprintf("%x", one), Status: "valid", Effective: new(trust.Time(32503680000))}),
+			422,
+			"from-future",
+		},
 	} {
 		answer := f.Send(push(c.keys, c.body))
 		if strings.Contains(answer.Body.String(), apitest.Secret) {

@@ -26,16 +26,18 @@ type Confirmations interface {
 
 // Progress tells which provinces have a batch of this province's status log.
 type Progress struct {
-	Position  uint64             `json:"position"`
-	Recorded  trust.Time         `json:"recorded"`
-	Provinces []ProvinceProgress `json:"provinces"` // the other provinces that have nodes and have not withdrawn, by code
+	Position uint64     `json:"position"`
+	Recorded trust.Time `json:"recorded"`
+	// the other provinces that have nodes and have not withdrawn, by code
+	Provinces []ProvinceProgress `json:"provinces"`
 }
 
 // ProvinceProgress tells whether a province has confirmed a head that pins the batch.
 type ProvinceProgress struct {
 	Province  trust.Province `json:"province"`
 	Confirmed bool           `json:"confirmed"`
-	Within    int64          `json:"withinMillis,omitzero"` // upper bound of the delay, because recorded is rounded down to a second
+	// upper bound of the delay, because recorded is rounded down to a second
+	Within int64 `json:"withinMillis,omitzero"`
 }
 
 func (h *Handler) progress(c *route.Call) error {

@@ -104,7 +104,12 @@ func (h *Handler) decide(stage state.ProposalStatus) func(*route.Call) error {
 		}
 		ctx, cancel := c.ProposalContext()
 		defer cancel()
-		q := state.DecideProposal{Authority: c.Principal.Authority, Officer: OfficerOf(c.Principal), ID: id, Status: stage}
+		q := state.DecideProposal{
+			Authority: c.Principal.Authority,
+			Officer:   OfficerOf(c.Principal),
+			ID:        id,
+			Status:    stage,
+		}
 		if err := h.cfg.Proposals.DecideProposal(ctx, &q); err != nil {
 			return err
 		}
@@ -126,7 +131,8 @@ func (h *Handler) appendApproved(ctx context.Context, c *route.Call, q state.Dec
 	if err != nil {
 		return err
 	}
-	c.Log.Info("appended an approved proposal", "proposer", p.Proposer.Name, "approver", p.Decider, "position", receipt.Position)
+	c.Log.Info("appended an approved proposal",
+		"proposer", p.Proposer.Name, "approver", p.Decider, "position", receipt.Position)
 	return nil
 }
 

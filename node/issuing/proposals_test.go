@@ -28,7 +28,11 @@ type shakyLog struct {
 	calls int
 }
 
-func (l *shakyLog) AppendOnce(ctx context.Context, authority, key string, events []statuslog.Event) (r consensus.Receipt, err error) {
+func (l *shakyLog) AppendOnce(
+	ctx context.Context,
+	authority, key string,
+	events []statuslog.Event,
+) (r consensus.Receipt, err error) {
 	l.calls++
 	if l.calls > 1 {
 		r, err = l.StatusLog.AppendOnce(ctx, authority, key, events)
@@ -51,7 +55,9 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	li := trusttest.Must(access.AddToken(file, "li", w.Operated.Code))
 	wang := trusttest.Must(access.AddToken(file, "wang", w.Operated.Code))
 	last := w.Registry.View().Provinces[sample.Code].List
-	err := w.Registry.PublishList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) { l.ApprovalAbove = 1 }))
+	err := w.Registry.PublishList(t.Context(), w.TrustList(last.Number+1, last.Digest, func(l *list.List) {
+		l.ApprovalAbove = 1
+	}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +69,13 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	})
 	get := func(path string, out any) { apitest.Read(t, f.Send(apitest.Request{Path: path, Token: li}), out) }
 	post := func(token, path string, in any) *httptest.ResponseRecorder {
-		return f.Send(apitest.Request{Method: http.MethodPost, Path: path, Kind: route.JSONType, Token: token, Body: string(trusttest.Must(strictjson.Marshal(in)))})
+		return f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   path,
+			Kind:   route.JSONType,
+			Token:  token,
+			Body:   string(trusttest.Must(strictjson.Marshal(in))),
+		})
 	}
 	var profile api.AuthorityProfile
 	get("/v1/authority", &profile)
@@ -73,13 +85,23 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	code, _ := w.Operated.Issue()
 	var before, after api.History
 	apitest.Read(t, post(li, "/v1/credentials/history", api.HistoryRequest{Credential: code}), &before)
-	in := api.Events{Authority: w.Operated.Code, Revision: before.Revision, Events: []api.Event{{Subject: &before.Subject, Status: "revoked"}}}
+	in := api.Events{
+		Authority: w.Operated.Code,
+		Revision:  before.Revision,
+		Events:    []api.Event{{Subject: &before.Subject, Status: "revoked"}},
+	}
 	var previews []api.EventPreview
 	apitest.Read(t, post(li, "/v1/status-previews", in), &previews)
 	if !previews[0].Approval {
 		t.Errorf("previews = %+v, want a need for approval", previews)
 	}
-	suspend := api.Events{Authority: in.Authority, Events: []api.Event{{Subject: &trust.Subject{1}, Status: "suspended"}, {Subject: &trust.Subject{2}, Status: "suspended"}}}
+	suspend := api.Events{
+		Authority: in.Authority,
+		Events: []api.Event{
+			{Subject: &trust.Subject{1}, Status: "suspended"},
+			{Subject: &trust.Subject{2}, Status: "suspended"},
+		},
+	}
 	for n := 2; n > 0; n-- {
 		suspend.Events = suspend.Events[:n]
 		previews = nil
@@ -92,7 +114,12 @@ func TestInterruptedApprovalAppendsOnce(t *testing.T) {
 	apitest.Read(t, post(li, "/v1/status-proposals", in), &p)
 	path := "/v1/status-proposals/" + p.ID.String()
 	for _, stage := range []string{"approved", "recorded"} {
-		apitest.WantProblem(t, post(wang, path+"/approve", "").Result(), http.StatusServiceUnavailable, "unknown-outcome")
+		apitest.WantProblem(
+			t,
+			post(wang, path+"/approve", "").Result(),
+			http.StatusServiceUnavailable,
+			"unknown-outcome",
+		)
 		apitest.WantProblem(t, post(li, path+"/reject", "").Result(), http.StatusConflict, "conflict")
 		get(path, &p)
 		if p.Stage != stage {

@@ -37,7 +37,13 @@ func TestWaitPublished(t *testing.T) {
 		t.Fatalf("AppendBatch(far ahead) = %v, want the number expected", err)
 	}
 	signed := w.Own.Batch(number.Expected, apitest.Revoked(handle)...)
-	push := apitest.Request{Method: http.MethodPost, Path: "/v1/status-batches?wait=published", Kind: api.BatchType, Token: w.OwnToken, Body: string(signed)}
+	push := apitest.Request{
+		Method: http.MethodPost,
+		Path:   "/v1/status-batches?wait=published",
+		Kind:   api.BatchType,
+		Token:  w.OwnToken,
+		Body:   string(signed),
+	}
 	var first api.Receipt
 	apitest.Read(t, confirmed.Send(push), &first)
 	if asked.Position != first.Position || asked.Digest != first.Digest {
@@ -59,7 +65,13 @@ func TestWaitPublished(t *testing.T) {
 		}
 	}
 	before := w.Held()
-	for _, query := range []string{"?wait=durable", "?wait=published&wait=published", "?wait", "?wait=published&x=1", "?x=1"} {
+	for _, query := range []string{
+		"?wait=durable",
+		"?wait=published&wait=published",
+		"?wait",
+		"?wait=published&x=1",
+		"?x=1",
+	} {
 		bad := push
 		bad.Path = "/v1/status-batches" + query
 		apitest.WantProblem(t, confirmed.Send(bad).Result(), http.StatusBadRequest, "malformed")

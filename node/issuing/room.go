@@ -19,7 +19,13 @@ const TooManyEvents = "too-many-events"
 
 // checkRoom is checkHistories and checkCorrections for a request. It passes a repeated request, which its batch's digest or its idempotency
 // key identifies.
-func (h *Handler) checkRoom(ctx context.Context, authority string, events []statuslog.Event, batch trust.Digest, key string) error {
+func (h *Handler) checkRoom(
+	ctx context.Context,
+	authority string,
+	events []statuslog.Event,
+	batch trust.Digest,
+	key string,
+) error {
 	if !slices.ContainsFunc(events, func(e statuslog.Event) bool { return !e.Status.Final() }) {
 		return nil
 	}
@@ -73,7 +79,8 @@ func checkHistories(log *registry.Log, authority string, events []statuslog.Even
 		return nil
 	}
 	p := route.NewProblem(http.StatusConflict, TooManyEvents, "A credential has too many events; nothing was appended",
-		fmt.Sprintf("event %d: its subject has %d events, so only a final status is accepted", refused[0], statuslog.MaxHistory))
+		fmt.Sprintf("event %d: its subject has %d events, so only a final status is accepted",
+			refused[0], statuslog.MaxHistory))
 	p.Events = refused
 	return p
 }
@@ -91,7 +98,11 @@ func checkCorrections(log *registry.Log, authority string, events []statuslog.Ev
 			return err
 		}
 		if e.DropsEnd(entries) {
-			return trust.Refuse(trust.Malformed, "event %d corrects an event that states an end, so it must state the right one in expires", i)
+			return trust.Refuse(
+				trust.Malformed,
+				"event %d corrects an event that states an end, so it must state the right one in expires",
+				i,
+			)
 		}
 	}
 	return nil

@@ -22,7 +22,11 @@ import (
 // history returns n events about one handle, the last of which says valid.
 func history(handle trusttest.Handle, n int) (events []api.Event) {
 	for i := range n {
-		events = append(events, api.Event{Handle: hex.EncodeToString(handle[:]), Status: "valid", Effective: new(trust.TimeOf(time.Now()) - trust.Time(1000-i))})
+		events = append(events, api.Event{
+			Handle:    hex.EncodeToString(handle[:]),
+			Status:    "valid",
+			Effective: new(trust.TimeOf(time.Now()) - trust.Time(1000-i)),
+		})
 	}
 	return events
 }
@@ -77,7 +81,10 @@ func TestACorrectionOfAnEndStatesAnEnd(t *testing.T) {
 			Kind:   route.JSONType,
 			Token:  w.OperatedToken,
 			Header: http.Header{api.IdempotencyKey: {key}},
-			Body:   string(trusttest.Must(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: []api.Event{e}}))),
+			Body: string(trusttest.Must(strictjson.Marshal(api.Events{
+				Authority: w.Operated.Code,
+				Events:    []api.Event{e},
+			}))),
 		})
 		if err := json.Unmarshal(got.Body.Bytes(), answer); err != nil || got.Code != want {
 			t.Fatalf("%s = %d %s, want %d", key, got.Code, got.Body, want)
@@ -106,6 +113,7 @@ func TestAnOverlongHistoryIsUnknown(t *testing.T) {
 	v := apitest.Judged(f, text)
 	other := apitest.Judged(f, innocent)
 	if v.Result != verdict.Indeterminate || other.Result != verdict.Valid {
-		t.Errorf("the verdicts = %s and %s, want indeterminate for the credential and valid for another", v.Result, other.Result)
+		t.Errorf("the verdicts = %s and %s, want indeterminate for the credential and valid for another",
+			v.Result, other.Result)
 	}
 }

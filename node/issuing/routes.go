@@ -43,7 +43,12 @@ type Handler struct {
 
 // New returns a Handler.
 func New(s *route.Shared, cfg Config) *Handler {
-	return &Handler{Shared: s, cfg: cfg, publishTimeout: publishTimeout, crlBodies: route.NewBodyQuota(2*certs.MaxCRLSize, 2*certs.MaxCRLSize)}
+	return &Handler{
+		Shared:         s,
+		cfg:            cfg,
+		publishTimeout: publishTimeout,
+		crlBodies:      route.NewBodyQuota(2*certs.MaxCRLSize, 2*certs.MaxCRLSize),
+	}
 }
 
 // Routes returns the routes of h.

@@ -12,7 +12,9 @@ import (
 )
 
 // errAskHome leaves other provinces' credentials to package queries, which checks rights, limits guesses and keeps records of use.
-var errAskHome = route.Forbidden("An authority looks up only its own credentials by identifier; send others to POST /v1/queries")
+var errAskHome = route.Forbidden(
+	"An authority looks up only its own credentials by identifier; send others to POST /v1/queries",
+)
 
 func (h *Handler) statusByQuery(c *route.Call) (err error) {
 	query := c.R.URL.Query()
@@ -91,7 +93,13 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 	if keyed {
 		c.Audit.NoteSubjects(subjects...)
 	}
-	out := api.CredentialStatus{Province: in.Province, Standing: log.Standing, NotFresh: !h.Fresh(), Overdue: log.Overdue(), Log: route.LogState(log.Province)}
+	out := api.CredentialStatus{
+		Province: in.Province,
+		Standing: log.Standing,
+		NotFresh: !h.Fresh(),
+		Overdue:  log.Overdue(),
+		Log:      route.LogState(log.Province),
+	}
 	authority := ""
 	if own {
 		authority = c.Principal.Authority
@@ -117,7 +125,12 @@ func (h *Handler) lookUp(c *route.Call, in api.StatusRequest, unknownProvince er
 }
 
 // statusesOf folds the events of each authority, or only of the given one.
-func statusesOf(log *registry.Log, only string, kind statuslog.Kind, subjects []trust.Subject) ([]api.AuthorityStatus, error) {
+func statusesOf(
+	log *registry.Log,
+	only string,
+	kind statuslog.Kind,
+	subjects []trust.Subject,
+) ([]api.AuthorityStatus, error) {
 	entries, err := log.Events(only, kind, subjects...)
 	all := []api.AuthorityStatus{}
 	byAuthority := map[string][]statuslog.Entry{}

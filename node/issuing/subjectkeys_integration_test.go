@@ -24,7 +24,12 @@ func TestEventsByIdentifier(t *testing.T) {
 	k := newKeyed(t)
 	f := k.holding(k.one, k.two)
 	apitest.WantProblem(t, f.Send(k.said(apitest.Licence, "revoked")).Result(), http.StatusConflict, "no-subject-key")
-	apitest.WantProblem(t, f.Send(k.asked(apitest.Licence, k.OperatedToken)).Result(), http.StatusConflict, "no-subject-key")
+	apitest.WantProblem(
+		t,
+		f.Send(k.asked(apitest.Licence, k.OperatedToken)).Result(),
+		http.StatusConflict,
+		"no-subject-key",
+	)
 	k.name(k.one)
 
 	var receipt api.Receipt
@@ -34,7 +39,9 @@ func TestEventsByIdentifier(t *testing.T) {
 	}
 	var status api.CredentialStatus
 	apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OperatedToken)), &status)
-	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusSuspended || status.Subject != k.one.Subject(apitest.Licence) {
+	if len(status.Statuses) != 1 ||
+		status.Statuses[0].Status != statuslog.StatusSuspended ||
+		status.Subject != k.one.Subject(apitest.Licence) {
 		t.Errorf("status = %+v, want suspended under the subject of the key", status)
 	}
 	apitest.Read(t, f.Send(k.asked(apitest.Licence, k.OwnToken)), &status)
@@ -53,7 +60,8 @@ func TestEventsByIdentifier(t *testing.T) {
 	if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusValid {
 		t.Errorf("status after the lift = %+v, want valid", status)
 	}
-	apitest.Read(t, f.Send(k.said(apitest.OtherLicence, "revoked")), &receipt) // the next version, so it supersedes under that subject too
+	// the next version, so it supersedes under that subject too
+	apitest.Read(t, f.Send(k.said(apitest.OtherLicence, "revoked")), &receipt)
 	if err := k.WaitHead(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +79,12 @@ func TestEventsByIdentifier(t *testing.T) {
 		}
 	}
 
-	for _, secret := range []string{apitest.Licence, "20230000403", hex.EncodeToString(k.one.Bytes()), hex.EncodeToString(k.two.Bytes())} {
+	for _, secret := range []string{
+		apitest.Licence,
+		"20230000403",
+		hex.EncodeToString(k.one.Bytes()),
+		hex.EncodeToString(k.two.Bytes()),
+	} {
 		if strings.Contains(strings.ToUpper(f.Log.String()), strings.ToUpper(secret)) {
 			t.Errorf("the log holds %q: %s", secret, f.Log)
 		}
@@ -86,12 +99,23 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	lookUp := func(in api.StatusRequest) (status api.CredentialStatus) {
 		in.Province = sample.Code
 		body := apitest.Must[[]byte](t)(strictjson.Marshal(in))
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.StatusPath, Kind: route.JSONType, Token: k.OperatedToken, Body: string(body)}), &status)
+		apitest.Read(t, f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.StatusPath,
+			Kind:   route.JSONType,
+			Token:  k.OperatedToken,
+			Body:   string(body),
+		}), &status)
 		return status
 	}
 	var ids, handles [2]string
 	for i := range ids {
-		ids[i] = apitest.Must[identifier.Licence](t)(identifier.NewLicence(sample.CredentialType, k.Operated.Code, fmt.Sprint(i), 1)).Text()
+		ids[i] = apitest.Must[identifier.Licence](t)(identifier.NewLicence(
+			sample.CredentialType,
+			k.Operated.Code,
+			fmt.Sprint(i),
+			1,
+		)).Text()
 		handles[i] = lookUp(api.StatusRequest{Identifier: ids[i]}).Handle
 	}
 	k.name(k.two, k.one)
@@ -104,15 +128,31 @@ func TestHandleAndIdentifierShareAStatus(t *testing.T) {
 	body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
 		Authority: k.Operated.Code,
 		Events: []api.Event{
-			{Identifier: strings.TrimPrefix(ids[0], identifier.Root+"."), Status: "revoked"}, {Handle: handles[1], Status: "revoked"},
+			{Identifier: strings.TrimPrefix(ids[0], identifier.Root+"."), Status: "revoked"},
+			{Handle: handles[1], Status: "revoked"},
 		},
 	}))
-	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: k.OperatedToken, Body: string(body)}), new(api.Receipt))
+	apitest.Read(
+		t,
+		f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.BatchesPath,
+			Kind:   route.JSONType,
+			Token:  k.OperatedToken,
+			Body:   string(body),
+		}),
+		new(api.Receipt),
+	)
 	for _, other := range []api.StatusRequest{{Handle: handles[0]}, {Identifier: ids[1]}} {
 		if got := lookUp(other).Statuses; len(got) != 1 || got[0].Status != statuslog.StatusRevoked {
 			t.Errorf("statuses of %+v = %+v, want revoked", other, got)
 		}
 	}
 	apitest.WantProblem(t, f.Send(k.said("JY23101010000002", "revoked")).Result(), http.StatusBadRequest, "malformed")
-	apitest.WantProblem(t, f.Send(k.asked("JY23101010000002", k.OperatedToken)).Result(), http.StatusBadRequest, "malformed")
+	apitest.WantProblem(
+		t,
+		f.Send(k.asked("JY23101010000002", k.OperatedToken)).Result(),
+		http.StatusBadRequest,
+		"malformed",
+	)
 }

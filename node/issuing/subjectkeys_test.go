@@ -43,7 +43,11 @@ type keyed struct {
 
 func newKeyed(t *testing.T) *keyed {
 	t.Helper()
-	p := apitest.Must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{Dir: filepath.Join(t.TempDir(), "data"), Issuers: 2, Neighbours: []trust.Province{"440000"}}))
+	p := apitest.Must[*sample.Province](t)(sample.Open(t.Context(), sample.Config{
+		Dir:        filepath.Join(t.TempDir(), "data"),
+		Issuers:    2,
+		Neighbours: []trust.Province{"440000"},
+	}))
 	t.Cleanup(func() {
 		if err := p.Close(); err != nil {
 			t.Error(err)
@@ -56,7 +60,9 @@ func newKeyed(t *testing.T) *keyed {
 	second := apitest.Must[string](t)(access.AddToken(tokens, "second", w.Operated.Code))
 	w.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(tokens))
 	key := func(b byte) *statuslog.SubjectKey {
-		return apitest.Must[*statuslog.SubjectKey](t)(statuslog.ReadSubjectKey(bytes.Repeat([]byte{b}, statuslog.SubjectKeySize)))
+		return apitest.Must[*statuslog.SubjectKey](t)(
+			statuslog.ReadSubjectKey(bytes.Repeat([]byte{b}, statuslog.SubjectKeySize)),
+		)
 	}
 	return &keyed{w, t, key(0xA1), key(0xB2), second}
 }
@@ -87,12 +93,27 @@ func (k *keyed) holding(keys ...*statuslog.SubjectKey) *apitest.Front {
 
 func (k *keyed) asked(id, token string) apitest.Request {
 	body := apitest.Must[[]byte](k.t)(strictjson.Marshal(api.StatusRequest{Province: sample.Code, Identifier: id}))
-	return apitest.Request{Method: http.MethodPost, Path: apitest.StatusPath, Kind: route.JSONType, Token: token, Body: string(body)}
+	return apitest.Request{
+		Method: http.MethodPost,
+		Path:   apitest.StatusPath,
+		Kind:   route.JSONType,
+		Token:  token,
+		Body:   string(body),
+	}
 }
 
 func (k *keyed) said(id, status string) apitest.Request {
-	body := apitest.Must[[]byte](k.t)(strictjson.Marshal(api.Events{Authority: k.Operated.Code, Events: []api.Event{{Identifier: id, Status: status}}}))
-	return apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: k.OperatedToken, Body: string(body)}
+	body := apitest.Must[[]byte](k.t)(strictjson.Marshal(api.Events{
+		Authority: k.Operated.Code,
+		Events:    []api.Event{{Identifier: id, Status: status}},
+	}))
+	return apitest.Request{
+		Method: http.MethodPost,
+		Path:   apitest.BatchesPath,
+		Kind:   route.JSONType,
+		Token:  k.OperatedToken,
+		Body:   string(body),
+	}
 }
 
 // TestStatusByIdentifierIsRefused checks that a lookup by identifier needs a token and all subject keys.
@@ -101,7 +122,13 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 	k.name(k.two, k.one)
 	f := k.holding(k.two)
 	body := func(text string) apitest.Request {
-		return apitest.Request{Method: http.MethodPost, Path: apitest.StatusPath, Kind: route.JSONType, Token: k.OwnToken, Body: text}
+		return apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.StatusPath,
+			Kind:   route.JSONType,
+			Token:  k.OwnToken,
+			Body:   text,
+		}
 	}
 	const handle = "00112233445566778899aabbccddeeff"
 	for _, test := range []struct {
@@ -112,19 +139,44 @@ func TestStatusByIdentifierIsRefused(t *testing.T) {
 	}{
 		{"no token", k.asked(apitest.Licence, ""), http.StatusUnauthorized, "unauthorized"},
 		{"unknown token", k.asked(apitest.Licence, "ht_x"), http.StatusUnauthorized, "unauthorized"},
-		{"earlier key not held", k.asked(apitest.Licence, k.OwnToken), http.StatusServiceUnavailable, "subject-key-missing"},
-		{"events, earlier key not held", k.said(apitest.Licence, "revoked"), http.StatusServiceUnavailable, "subject-key-missing"},
+		{
+			"earlier key not held",
+			k.asked(apitest.Licence, k.OwnToken),
+			http.StatusServiceUnavailable,
+			"subject-key-missing",
+		},
+		{
+			"events, earlier key not held",
+			k.said(apitest.Licence, "revoked"),
+			http.StatusServiceUnavailable,
+			"subject-key-missing",
+		},
 		{"no identifier", k.asked("", k.OwnToken), http.StatusBadRequest, "malformed"},
 		{"blank in the identifier", k.asked("a b", k.OwnToken), http.StatusBadRequest, "malformed"},
 		{"too long an identifier", k.asked(strings.Repeat("1", 257), k.OwnToken), http.StatusBadRequest, "malformed"},
 		{"blank in an event's identifier", k.said("a b", "revoked"), http.StatusBadRequest, "malformed"},
-		{"handle and identifier", body(fmt.Sprintf(`{"province":"310000","handle":"%s","identifier":"1"}`, handle)), http.StatusBadRequest, "malformed"},
+		{
+			"handle and identifier",
+			body(fmt.Sprintf(`{"province":"310000","handle":"%s","identifier":"1"}`, handle)),
+			http.StatusBadRequest,
+			"malformed",
+		},
 		{"bad handle", body(`{"province":"310000","handle":"12"}`), http.StatusBadRequest, "malformed"},
 		{"unknown field", body(`{"province":"310000","identifier":"1","x":1}`), http.StatusBadRequest, "malformed"},
 		{"unknown province", body(`{"province":"990000","identifier":"1"}`), http.StatusForbidden, "unknown-province"},
-		{"another province", body(fmt.Sprintf(`{"province":"440000","identifier":%q}`, apitest.Licence)), http.StatusForbidden, "forbidden"},
+		{
+			"another province",
+			body(fmt.Sprintf(`{"province":"440000","identifier":%q}`, apitest.Licence)),
+			http.StatusForbidden,
+			"forbidden",
+		},
 		{"keys without a token", apitest.Request{Path: "/v1/subject-keys"}, http.StatusUnauthorized, "unauthorized"},
-		{"keys, one not held", apitest.Request{Path: "/v1/subject-keys", Token: k.OwnToken}, http.StatusServiceUnavailable, "subject-key-missing"},
+		{
+			"keys, one not held",
+			apitest.Request{Path: "/v1/subject-keys", Token: k.OwnToken},
+			http.StatusServiceUnavailable,
+			"subject-key-missing",
+		},
 	} {
 		p := apitest.WantProblem(t, f.Send(test.in).Result(), test.status, test.code)
 		if strings.Contains(p.Detail+p.Title, "20230000403") {
@@ -147,7 +199,9 @@ func TestSubjectKeysForAuthorities(t *testing.T) {
 	out := k.holding(k.one, k.two).Send(apitest.Request{Path: "/v1/subject-keys", Token: k.OwnToken})
 	var answer api.SubjectKeys
 	apitest.Read(t, out, &answer)
-	if len(answer.Keys) != 2 || answer.Keys[0].Key != hex.EncodeToString(k.two.Bytes()) || answer.Keys[1].Digest != k.one.Digest() {
+	if len(answer.Keys) != 2 ||
+		answer.Keys[0].Key != hex.EncodeToString(k.two.Bytes()) ||
+		answer.Keys[1].Digest != k.one.Digest() {
 		t.Errorf("keys = %+v, want the present one and the earlier one", answer)
 	}
 	if got := out.Header().Get("Cache-Control"); got != "no-store" {

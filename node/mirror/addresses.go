@@ -48,12 +48,16 @@ func (m *Mirror) addressSources() (all []*client.Client, _ error) {
 //     files.
 //   - The mirror has no proof of equivocation by its own province; see homeContradicted.
 func (m *Mirror) fresh() bool {
-	if len(m.dirs) < len(m.cfg.Mirror.Upstreams) && m.server.Clock().Sub(m.follower.Status().Confirmed) > files.MaxSilence {
+	if len(m.dirs) < len(m.cfg.Mirror.Upstreams) &&
+		m.server.Clock().Sub(m.follower.Status().Confirmed) > files.MaxSilence {
 		return false
 	}
 	state := m.State()
 	national := m.registry.View().National
-	return m.operate.Ready() && national != nil && state.LastError == "" && state.AgeSeconds <= missedHeads*int64(national.Policy.Clocks.HeadInterval) &&
+	return m.operate.Ready() &&
+		national != nil &&
+		state.LastError == "" &&
+		state.AgeSeconds <= missedHeads*int64(national.Policy.Clocks.HeadInterval) &&
 		!m.homeContradicted()
 }
 

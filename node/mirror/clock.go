@@ -91,7 +91,10 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 	wall := now.Round(0)
 	signed := max(v.Newest, w.outvoted(trust.TimeOf(now), v, maxHeadAge))
 	if signed.Std().Sub(wall) > skew || signed > v.Newest {
-		return fmt.Sprintf("this mirror's clock is behind: it shows %s, and provinces have signed heads at %s", trust.TimeOf(now), signed), ""
+		return fmt.Sprintf(
+			"this mirror's clock is behind: it shows %s, and provinces have signed heads at %s",
+			trust.TimeOf(now), signed,
+		), ""
 	}
 	for _, u := range status.Upstreams {
 		// now.Sub uses the monotonic clock, so a step of this machine's clock since the contact shows as a difference.
@@ -100,15 +103,21 @@ func (w *clockWatch) find(now time.Time, v *registry.View, status files.Status) 
 		case theirs.Sub(wall).Abs() <= skew: // one that agrees is enough, or any upstream could stop the mirror
 			return "", ""
 		default:
-			contradiction = fmt.Sprintf("this mirror's clock shows %s, and that of its upstream %s: correct the wrong one", trust.TimeOf(now), trust.TimeOf(theirs))
+			contradiction = fmt.Sprintf(
+				"this mirror's clock shows %s, and that of its upstream %s: correct the wrong one",
+				trust.TimeOf(now), trust.TimeOf(theirs),
+			)
 		}
 	}
 	if contradiction != "" {
 		return contradiction, ""
 	}
 	if time.Since(w.arrived) < maxHeadAge && wall.Sub(v.Newest.Std()) > max(lateBy, maxHeadAge) {
-		return "", fmt.Sprintf("this mirror's clock shows %s, and the head that has just arrived is from %s: the clock is ahead, or the files are late",
-			trust.TimeOf(now), v.Newest)
+		return "", fmt.Sprintf(
+			"this mirror's clock shows %s, and the head that has just arrived is from %s: the clock is ahead, or the files are late",
+			trust.TimeOf(now),
+			v.Newest,
+		)
 	}
 	return "", ""
 }

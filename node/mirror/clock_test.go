@@ -20,7 +20,11 @@ func TestClockEvidence(t *testing.T) {
 	for _, code := range codes {
 		world.Admit(code)
 	}
-	held := registry.View{National: world.NextNational(nil), Newest: world.Now(), Provinces: map[trust.Province]*registry.Province{}}
+	held := registry.View{
+		National:  world.NextNational(nil),
+		Newest:    world.Now(),
+		Provinces: map[trust.Province]*registry.Province{},
+	}
 	for code, p := range world.Provinces {
 		p.NextList(nil)
 		held.Provinces[code] = &registry.Province{Code: code, Head: p.NextHead(held.Newest, nil)}
@@ -34,21 +38,26 @@ func TestClockEvidence(t *testing.T) {
 		arrived  bool
 		want     string
 	}{
-		"all agree":                       {upstream: []time.Duration{time.Second}, arrived: true},
-		"cut off for a day":               {own: day},
-		"an upstream that is cut off":     {own: day, upstream: []time.Duration{day}, arrived: true},
-		"set back":                        {own: -day, want: "is behind"},
-		"slow, with old data":             {future: 2, want: "is behind"},
-		"one province's clock is fast":    {future: 1},
-		"the same while cut off":          {own: day / 2, future: 1},
-		"one of two upstreams is wrong":   {upstream: []time.Duration{day, time.Second}},
-		"corrected after it was slow":     {own: day, future: 3},
-		"slow, by the upstream":           {upstream: []time.Duration{day}, want: "its upstream"},
-		"fast, by the upstream":           {own: day, upstream: []time.Duration{time.Second}, want: "its upstream"},
-		"the heads refute the upstream":   {upstream: []time.Duration{-day}},
-		"fast behind a gate":              {own: day, arrived: true, want: "the clock is ahead"},
-		"fast, and the upstream is wrong": {own: day, upstream: []time.Duration{-day}, arrived: true, want: "the clock is ahead"},
-		"a slow gate":                     {own: 10 * time.Minute, arrived: true},
+		"all agree":                     {upstream: []time.Duration{time.Second}, arrived: true},
+		"cut off for a day":             {own: day},
+		"an upstream that is cut off":   {own: day, upstream: []time.Duration{day}, arrived: true},
+		"set back":                      {own: -day, want: "is behind"},
+		"slow, with old data":           {future: 2, want: "is behind"},
+		"one province's clock is fast":  {future: 1},
+		"the same while cut off":        {own: day / 2, future: 1},
+		"one of two upstreams is wrong": {upstream: []time.Duration{day, time.Second}},
+		"corrected after it was slow":   {own: day, future: 3},
+		"slow, by the upstream":         {upstream: []time.Duration{day}, want: "its upstream"},
+		"fast, by the upstream":         {own: day, upstream: []time.Duration{time.Second}, want: "its upstream"},
+		"the heads refute the upstream": {upstream: []time.Duration{-day}},
+		"fast behind a gate":            {own: day, arrived: true, want: "the clock is ahead"},
+		"fast, and the upstream is wrong": {
+			own:      day,
+			upstream: []time.Duration{-day},
+			arrived:  true,
+			want:     "the clock is ahead",
+		},
+		"a slow gate": {own: 10 * time.Minute, arrived: true},
 	} {
 		now := signed.Add(c.own)
 		status := files.Status{}
@@ -56,7 +65,9 @@ func TestClockEvidence(t *testing.T) {
 		for _, theirs := range c.upstream {
 			status.Upstreams = append(status.Upstreams, files.UpstreamStatus{Clock: signed.Add(theirs), ClockAt: now})
 		}
-		w := newClockWatch(func() time.Time { return now }, func() *registry.View { return view }, func() files.Status { return status })
+		w := newClockWatch(func() time.Time { return now }, func() *registry.View { return view }, func() files.Status {
+			return status
+		})
 		for _, code := range codes[:c.future] {
 			w.ahead[code] = view.Newest.Add(day)
 		}

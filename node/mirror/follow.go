@@ -147,7 +147,8 @@ func (m *Mirror) watchCatchUp(ctx context.Context) error {
 		}
 		if !m.registry.View().Newest.IsZero() && (!status.Synced.IsZero() || time.Since(busy) > lastProvincesWithin) {
 			if err := m.markCaughtUp(); err != nil {
-				log.Warn("marking the folder as complete: after a restart the mirror needs an upstream to become ready", "error", err)
+				log.Warn("marking the folder as complete: after a restart the mirror needs an upstream to become ready",
+					"error", err)
 			}
 			log.Info("the mirror has its first data and gives verdicts", "upstream", status.Source)
 		} else if time.Since(reported) >= progressEvery {
@@ -179,5 +180,6 @@ func logProgress(log *slog.Logger, status files.Status) {
 		have = have + p.Have
 		of = of + p.Of
 	}
-	log.Info("the mirror is fetching its first data and is not ready", "upstream", status.Source, "leaves", have, "of", of, "error", status.Error)
+	log.Info("the mirror is fetching its first data and is not ready",
+		"upstream", status.Source, "leaves", have, "of", of, "error", status.Error)
 }

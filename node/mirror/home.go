@@ -63,7 +63,9 @@ func (m *Mirror) homeConfig() (c home.Config, err error) {
 	}
 	file := m.cfg.Mirror.TokenFile
 	c.Token, err = m.token(file)
-	if err == nil && file != "" && (!strings.HasPrefix(c.Token, access.TokenPrefix) || strings.ContainsAny(c.Token, " \r\n")) {
+	if err == nil &&
+		file != "" &&
+		(!strings.HasPrefix(c.Token, access.TokenPrefix) || strings.ContainsAny(c.Token, " \r\n")) {
 		err = fmt.Errorf("%s does not hold an access token", file)
 	}
 	return c, err

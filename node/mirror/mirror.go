@@ -150,5 +150,12 @@ func Check(cfg *config.Config) error {
 	if err == nil { // both may read the same token
 		_, err = m.homeConfig()
 	}
-	return errors.Join(err, m.server.CheckDataDir(), server.CheckNational(cfg), server.CheckHTTPS(cfg, m.server.Protector), server.CheckPairs(cfg, m.server.Protector), m.Close())
+	return errors.Join(
+		err,
+		m.server.CheckDataDir(),
+		server.CheckNational(cfg),
+		server.CheckHTTPS(cfg, m.server.Protector),
+		server.CheckPairs(cfg, m.server.Protector),
+		m.Close(),
+	)
 }

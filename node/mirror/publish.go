@@ -36,7 +36,16 @@ func (m *Mirror) publishOnce(ctx context.Context) error {
 // publish calls write with a writer of mirror.publish.
 func (m *Mirror) publish(ctx context.Context, write func(*files.Writer, context.Context) error) error {
 	log := m.server.Log.With("part", "directory")
-	publisher := files.NewPublisher(files.PublisherConfig{Registry: mirrorfiles.Store(m.registry.Source), Clock: m.server.Clock, Logger: log})
-	w := files.NewWriter(files.WriterConfig{Dir: m.cfg.Mirror.Publish, Source: publisher, Rate: int64(m.cfg.Mirror.PublishRateKiB) << 10, Logger: log})
+	publisher := files.NewPublisher(files.PublisherConfig{
+		Registry: mirrorfiles.Store(m.registry.Source),
+		Clock:    m.server.Clock,
+		Logger:   log,
+	})
+	w := files.NewWriter(files.WriterConfig{
+		Dir:    m.cfg.Mirror.Publish,
+		Source: publisher,
+		Rate:   int64(m.cfg.Mirror.PublishRateKiB) << 10,
+		Logger: log,
+	})
 	return feature.Together(ctx, publisher.Run, func(ctx context.Context) error { return write(w, ctx) })
 }

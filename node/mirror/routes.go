@@ -17,7 +17,12 @@ import (
 )
 
 // ErrNodeOnly is the answer to whatever only a node can do. The request has had no effect.
-var ErrNodeOnly = route.NewProblem(http.StatusMisdirectedRequest, api.NodeOnly, "A mirror cannot do this; ask a node of the province", "")
+var ErrNodeOnly = route.NewProblem(
+	http.StatusMisdirectedRequest,
+	api.NodeOnly,
+	"A mirror cannot do this; ask a node of the province",
+	"",
+)
 
 var errCatchingUp = route.Unavailable("not-ready", "This mirror has not fetched all data yet")
 
@@ -25,7 +30,9 @@ var errCatchingUp = route.Unavailable("not-ready", "This mirror has not fetched 
 func only(f feature.Feature, patterns ...string) feature.Feature {
 	routesOf := f.Routes
 	f.Routes = func(shared *route.Shared) []route.Route {
-		return slices.DeleteFunc(routesOf(shared), func(r route.Route) bool { return !slices.Contains(patterns, r.Pattern) })
+		return slices.DeleteFunc(routesOf(shared), func(r route.Route) bool {
+			return !slices.Contains(patterns, r.Pattern)
+		})
 	}
 	return f
 }
@@ -69,7 +76,11 @@ func unknownTokenIsForNodes(c *route.Call, next func(*route.Call) error) error {
 }
 
 func (m *Mirror) deadlines() []expiry.Deadline {
-	return slices.Concat(expiry.Of(m.registry.View(), m.server.Now()), m.server.HTTPSDeadlines(), m.server.PairDeadlines())
+	return slices.Concat(
+		expiry.Of(m.registry.View(), m.server.Now()),
+		m.server.HTTPSDeadlines(),
+		m.server.PairDeadlines(),
+	)
 }
 
 // nodeOnlyFeature answers the calls that fit no route of a mirror. It knows no list of a node's routes, so it also covers those of a

@@ -56,8 +56,18 @@ func (m *Mirror) Warnings() (all []string) {
 }
 
 var (
-	ageMetric       = prometheus.NewDesc("hutong_mirror_head_age_seconds", "Age of the mirror's head of a province.", []string{"province"}, nil)
-	conditionMetric = prometheus.NewDesc("hutong_mirror_condition", "1 while the mirror is in the condition.", []string{"condition"}, nil)
+	ageMetric = prometheus.NewDesc(
+		"hutong_mirror_head_age_seconds",
+		"Age of the mirror's head of a province.",
+		[]string{"province"},
+		nil,
+	)
+	conditionMetric = prometheus.NewDesc(
+		"hutong_mirror_condition",
+		"1 while the mirror is in the condition.",
+		[]string{"condition"},
+		nil,
+	)
 )
 
 // A collector reports the state as metrics.
@@ -73,7 +83,12 @@ func (collector) Describe(out chan<- *prometheus.Desc) {
 func (c collector) Collect(out chan<- prometheus.Metric) {
 	for code, p := range c.m.registry.View().Provinces {
 		if p.Head != nil {
-			out <- prometheus.MustNewConstMetric(ageMetric, prometheus.GaugeValue, float64(max(0, c.m.server.Now()-p.Head.Issued)), string(code))
+			out <- prometheus.MustNewConstMetric(
+				ageMetric,
+				prometheus.GaugeValue,
+				float64(max(0, c.m.server.Now()-p.Head.Issued)),
+				string(code),
+			)
 		}
 	}
 	state := c.m.State()

@@ -73,7 +73,10 @@ func TestFeedWaitsForAChange(t *testing.T) {
 	}
 	page = get("wait=30&after=" + page.Next)
 	c := page.Changes
-	if len(c) != 1 || c[0].Subject != apitest.Revoked(handle)[0].Subject || c[0].Status != statuslog.StatusRevoked || page.Reset != "" {
+	if len(c) != 1 ||
+		c[0].Subject != apitest.Revoked(handle)[0].Subject ||
+		c[0].Status != statuslog.StatusRevoked ||
+		page.Reset != "" {
 		t.Errorf("page %+v, want only the revocation", page)
 	}
 	if err := f.Shutdown(t.Context()); err != nil {
@@ -105,7 +108,10 @@ func TestEmptyPollsAreNotAudited(t *testing.T) {
 	})
 	var page api.OwnBatches
 	for range 3 {
-		apitest.Read(t, f.Send(apitest.Request{Path: "/v1/authority/batches?after=" + page.Next, Token: w.OperatedToken}), &page)
+		apitest.Read(t, f.Send(apitest.Request{
+			Path:  "/v1/authority/batches?after=" + page.Next,
+			Token: w.OperatedToken,
+		}), &page)
 	}
 	if audit.entries != 1 {
 		t.Errorf("three polls left %d audit entries, want one for the batch", audit.entries)
@@ -135,6 +141,11 @@ func TestFeedRejections(t *testing.T) {
 		if got := f.Send(apitest.Request{Path: "/v1/feed/" + path, Token: w.OwnToken}); got.Code != want {
 			t.Errorf("%s: status %d %s, want %d", path, got.Code, got.Body, want)
 		}
-		apitest.WantProblem(t, f.Send(apitest.Request{Path: "/v1/feed/" + path}).Result(), http.StatusUnauthorized, "unauthorized")
+		apitest.WantProblem(
+			t,
+			f.Send(apitest.Request{Path: "/v1/feed/" + path}).Result(),
+			http.StatusUnauthorized,
+			"unauthorized",
+		)
 	}
 }

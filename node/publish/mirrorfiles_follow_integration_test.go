@@ -32,7 +32,8 @@ func TestADownloadResumesFromAnotherSource(t *testing.T) {
 			return raw, nil
 		})
 		if err := f.Once(t.Context()); err == nil || !m.has(w.b)() || m.View().Provinces[w.a.Code].Staged.Size != 8 {
-			t.Fatalf("Once() = %v with %+v staged; want an error, 8 leaves, and the other province", err, m.View().Provinces[w.a.Code].Staged)
+			t.Fatalf("Once() = %v with %+v staged; want an error, 8 leaves, and the other province",
+				err, m.View().Provinces[w.a.Code].Staged)
 		}
 		s := f.Status()
 		if !s.Loaded || !s.Synced.IsZero() || len(s.Refused) != 1 || !strings.Contains(s.Refused[w.a.Code], "damaged") {

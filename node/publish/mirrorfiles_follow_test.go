@@ -41,7 +41,12 @@ func TestChangesPassAlongAChain(t *testing.T) {
 		w.revoke(w.a)
 		w.await("a trust list", time.Second, county.has(w.a))
 		s := f.Status()
-		if county.View().National.Sequence != 2 || !s.Loaded || s.Synced.IsZero() || s.Error != "" || s.Upstreams[0].Clock.IsZero() || !s.Upstreams[0].Clock.Equal(s.Upstreams[0].ClockAt) {
+		if county.View().National.Sequence != 2 ||
+			!s.Loaded ||
+			s.Synced.IsZero() ||
+			s.Error != "" ||
+			s.Upstreams[0].Clock.IsZero() ||
+			!s.Upstreams[0].Clock.Equal(s.Upstreams[0].ClockAt) {
 			t.Errorf("national list %d, Status() = %+v; want 2, and all well", county.View().National.Sequence, s)
 		}
 	})
@@ -119,7 +124,12 @@ func TestDeltasWaitForThePartsOfTheirBase(t *testing.T) {
 			return raw, nil
 		})
 		m.follow(link)
-		for _, change := range []func(){func() { w.revoke(w.a, "a") }, func() { w.revoke(w.a, "b") }, func() { w.grow(w.a, 1) }, func() { w.revoke(w.a, "c") }} {
+		for _, change := range []func(){
+			func() { w.revoke(w.a, "a") },
+			func() { w.revoke(w.a, "b") },
+			func() { w.grow(w.a, 1) },
+			func() { w.revoke(w.a, "c") },
+		} {
 			change()
 			dir.put(w, false)
 		}
@@ -177,7 +187,12 @@ func TestTheLogGrowsWhileAway(t *testing.T) {
 			w.await("a revocation", 2*time.Second, present.has(w.a))
 		}
 		w.revoke(w.a, "last")
-		for name, m := range map[string]*site{"a month": month, "an hour": hour, "an interrupted download": interrupted, "nothing": w.site()} {
+		for name, m := range map[string]*site{
+			"a month":                 month,
+			"an hour":                 hour,
+			"an interrupted download": interrupted,
+			"nothing":                 w.site(),
+		} {
 			if err := m.once(w.origin.publisher); err != nil || !m.has(w.a)() {
 				t.Errorf("after %s: Once() = %v, want the newest head", name, err)
 			}
@@ -207,13 +222,16 @@ func TestANewEpochWhileAway(t *testing.T) {
 		})
 		w.revoke(w.a, "again")
 
-		withoutTruncated := new(tap).set(w.origin.publisher, func(_ context.Context, _ string, raw []byte) ([]byte, error) {
-			if m, err := delta.ReadManifest(raw); err == nil {
-				m.Provinces[0].Truncated[0][0]++
-				return m.Marshal(), nil
-			}
-			return raw, nil
-		})
+		withoutTruncated := new(tap).set(
+			w.origin.publisher,
+			func(_ context.Context, _ string, raw []byte) ([]byte, error) {
+				if m, err := delta.ReadManifest(raw); err == nil {
+					m.Provinces[0].Truncated[0][0]++
+					return m.Marshal(), nil
+				}
+				return raw, nil
+			},
+		)
 		if err := away.once(withoutTruncated); err == nil || away.has(w.a)() {
 			t.Errorf("Once() = %v without the truncated events, want an error and no head", err)
 		}

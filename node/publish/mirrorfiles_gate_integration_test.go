@@ -16,9 +16,15 @@ func TestEveryFaultOfAGateHeals(t *testing.T) {
 		gate   filestest.GateConfig
 		within time.Duration
 	}{
-		"no fault":   {filestest.GateConfig{}, 3 * time.Second},
-		"all faults": {filestest.GateConfig{Seed: 1, Lose: 0.15, Repeat: 0.3, Delay: 0.3, Truncate: 0.15}, 30 * time.Minute},
-		"and moves":  {filestest.GateConfig{Seed: 2, Lose: 0.15, Repeat: 0.3, Delay: 0.3, Truncate: 0.15, Move: true}, 30 * time.Minute},
+		"no fault": {filestest.GateConfig{}, 3 * time.Second},
+		"all faults": {
+			filestest.GateConfig{Seed: 1, Lose: 0.15, Repeat: 0.3, Delay: 0.3, Truncate: 0.15},
+			30 * time.Minute,
+		},
+		"and moves": {
+			filestest.GateConfig{Seed: 2, Lose: 0.15, Repeat: 0.3, Delay: 0.3, Truncate: 0.15, Move: true},
+			30 * time.Minute,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -58,7 +58,12 @@ func (b *border) check(err error) {
 }
 
 func (b *border) open() *standalone.Registry {
-	r := trusttest.Must(standalone.Open(standalone.Config{Dir: b.t.TempDir(), Pin: b.world.Chain[0].Digest, Clock: b.now, Cache: 8 << 20}))
+	r := trusttest.Must(standalone.Open(standalone.Config{
+		Dir:   b.t.TempDir(),
+		Pin:   b.world.Chain[0].Digest,
+		Clock: b.now,
+		Cache: 8 << 20,
+	}))
 	b.t.Cleanup(func() { _ = r.Close() })
 	return r
 }
@@ -85,7 +90,12 @@ func (b *border) writer(rate int64) *files.Writer {
 }
 
 func (b *border) follower(dir *files.Directory) *files.Follower {
-	return trusttest.Must(files.NewFollower(files.FollowerConfig{Sources: []files.Source{dir}, Registry: b.inner, Pin: b.world.Chain[0].Digest, Clock: b.now}))
+	return trusttest.Must(files.NewFollower(files.FollowerConfig{
+		Sources:  []files.Source{dir},
+		Registry: b.inner,
+		Pin:      b.world.Chain[0].Digest,
+		Clock:    b.now,
+	}))
 }
 
 func (b *border) gate(cfg filestest.GateConfig) (g *filestest.Gate, stop func()) {
@@ -123,7 +133,8 @@ func (b *border) agree(within time.Duration) {
 		return p != nil && p.Head != nil && p.Head.Digest == want.Digest
 	})
 	if err != nil {
-		b.t.Fatalf("the inner registry lacks head %d after %v; the directory has %q", want.Sequence, within, names(b.in))
+		b.t.Fatalf("the inner registry lacks head %d after %v; the directory has %q",
+			want.Sequence, within, names(b.in))
 	}
 }
 
@@ -178,7 +189,9 @@ func TestOldFilesAreDeletedOnBothSides(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		early := slices.DeleteFunc(names(b.in), func(name string) bool {
-			return !strings.HasSuffix(name, ".delta") && !strings.HasPrefix(name, "again-") && !strings.HasSuffix(name, "-0.base")
+			return !strings.HasSuffix(name, ".delta") &&
+				!strings.HasPrefix(name, "again-") &&
+				!strings.HasSuffix(name, "-0.base")
 		})
 		for range 4 {
 			time.Sleep(4 * time.Minute)
@@ -210,8 +223,14 @@ func TestForgedBaseDoesNotLast(t *testing.T) {
 	for _, sameSeries := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBorder(t)
-			pointer := trusttest.Must(delta.ReadPointer(trusttest.Must(b.publisher.Fetch(t.Context(), delta.PointerName))))
-			forged := trusttest.Must(delta.ReadManifest(trusttest.Must(b.publisher.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.Base)))))
+			pointer := trusttest.Must(
+				delta.ReadPointer(trusttest.Must(b.publisher.Fetch(t.Context(), delta.PointerName))),
+			)
+			forged := trusttest.Must(
+				delta.ReadManifest(
+					trusttest.Must(b.publisher.Fetch(t.Context(), delta.BaseName(pointer.Series, pointer.Base))),
+				),
+			)
 			forged.Number = 1 << 50
 			forged.Written = forged.Written + 1<<30
 			if !sameSeries {
@@ -235,7 +254,10 @@ func TestStickHasOnlyTheNewestBase(t *testing.T) {
 		b := newBorder(t)
 		b.check(b.writer(0).Once(t.Context()))
 		first := names(b.out)
-		document := filepath.Join(b.out, first[slices.IndexFunc(first, func(name string) bool { return strings.HasSuffix(name, ".doc") })])
+		document := filepath.Join(
+			b.out,
+			first[slices.IndexFunc(first, func(name string) bool { return strings.HasSuffix(name, ".doc") })],
+		)
 		b.check(os.Truncate(document, 10))
 		if err := b.follower(files.Dir(b.out)).Once(t.Context()); err == nil {
 			t.Error("Once(a stick with a cut file) = nil")

@@ -73,12 +73,24 @@ func TestABadUpstreamOnlyMakesStale(t *testing.T) {
 		lie  change
 		want string // in its error
 	}{
-		"a changed subtree":         {flipping(".log"), "damaged"},
-		"a changed document":        {flipping(".doc"), "damaged"},
-		"a forged head":             {forging(func(p *delta.Province) { p.Head[len(p.Head)-1] ^= 1 }), string(trust.BadSignature)},
-		"another edge":              {forging(func(p *delta.Province) { p.Edge[0][0] ^= 1 }), string(trust.RootMismatch)},
-		"invented truncated events": {forging(func(p *delta.Province) { p.Truncated = delta.Digests{p.List} }), "first epoch"},
-		"dead":                      {func(context.Context, string, []byte) ([]byte, error) { return nil, errors.New("no route") }, "no route"},
+		"a changed subtree":  {flipping(".log"), "damaged"},
+		"a changed document": {flipping(".doc"), "damaged"},
+		"a forged head": {
+			forging(func(p *delta.Province) { p.Head[len(p.Head)-1] ^= 1 }),
+			string(trust.BadSignature),
+		},
+		"another edge": {
+			forging(func(p *delta.Province) { p.Edge[0][0] ^= 1 }),
+			string(trust.RootMismatch),
+		},
+		"invented truncated events": {
+			forging(func(p *delta.Province) { p.Truncated = delta.Digests{p.List} }),
+			"first epoch",
+		},
+		"dead": {
+			func(context.Context, string, []byte) ([]byte, error) { return nil, errors.New("no route") },
+			"no route",
+		},
 		"parts that never come": {func(ctx context.Context, name string, raw []byte) ([]byte, error) {
 			if strings.HasSuffix(name, ".log") {
 				<-ctx.Done()
@@ -253,7 +265,8 @@ func TestAForkOfTheNationalListIsProvedAndPassedOn(t *testing.T) {
 		}
 		w.check(behind.once(m.publisher))
 		if v := behind.View(); !v.Contested || v.National.Digest != w.National().Digest {
-			t.Errorf("contested %t with list %s, want true with %s", v.Contested, v.National.Digest, w.National().Digest)
+			t.Errorf("contested %t with list %s, want true with %s",
+				v.Contested, v.National.Digest, w.National().Digest)
 		}
 	})
 }
@@ -283,7 +296,9 @@ func TestAHeadFromTheFutureIsTriedAgain(t *testing.T) {
 		w.revoke(w.a, "a")
 		w.skipped.Store(0)
 		f := m.follow(w.origin.publisher)
-		w.await("the refusal", 5*time.Second, func() bool { return strings.Contains(f.Status().Refused[w.a.Code], string(trust.FromFuture)) })
+		w.await("the refusal", 5*time.Second, func() bool {
+			return strings.Contains(f.Status().Refused[w.a.Code], string(trust.FromFuture))
+		})
 		w.await("the other province", time.Second, m.has(w.b))
 		w.skipped.Store(day)
 		w.await("the head", 3*time.Second, m.has(w.a))

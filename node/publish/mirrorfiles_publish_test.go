@@ -58,7 +58,8 @@ func TestWhoMayRead(t *testing.T) {
 			}
 			f.ServeHTTP(out, r)
 			if out.Code != want {
-				t.Errorf("%s from %s, token %t, followers %v: status %d, want %d", name, test.from, test.token != "", test.followers, out.Code, want)
+				t.Errorf("%s from %s, token %t, followers %v: status %d, want %d",
+					name, test.from, test.token != "", test.followers, out.Code, want)
 			}
 		}
 	}
@@ -113,7 +114,8 @@ func TestOnlyImmutableFilesMayBeCached(t *testing.T) {
 	for n, status := p.Base+1, http.StatusOK; status != http.StatusNoContent; n++ {
 		out := open.Send(apitest.Request{Path: files.Path + delta.DeltaName(p.Series, n)})
 		status = out.Code
-		if status != http.StatusOK && (status != http.StatusNoContent || out.Header().Get("Cache-Control") != "no-store") {
+		if status != http.StatusOK &&
+			(status != http.StatusNoContent || out.Header().Get("Cache-Control") != "no-store") {
 			t.Fatalf("the next delta: status %d with %v, want 204 and no-store", status, out.Header())
 		}
 	}
@@ -126,7 +128,11 @@ func TestAMirrorFollowsANodeOverHTTPS(t *testing.T) {
 	pin := w.Registry.View().National.Digest
 	m := must(standalone.Open(standalone.Config{Dir: "/mirror", Pin: pin, FS: consensustest.MemFS()}))
 	defer m.Close()
-	f := must(files.NewFollower(files.FollowerConfig{Sources: []files.Source{files.HTTP(server.URL, server.Client(), "")}, Registry: m, Pin: pin}))
+	f := must(files.NewFollower(files.FollowerConfig{
+		Sources:  []files.Source{files.HTTP(server.URL, server.Client(), "")},
+		Registry: m,
+		Pin:      pin,
+	}))
 	if err := f.Once(t.Context()); err != nil {
 		t.Fatal(err)
 	}

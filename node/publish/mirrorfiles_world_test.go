@@ -119,7 +119,12 @@ func (p *province) log(events ...statuslog.Event) {
 // sign returns the update with the next head and the whole log.
 func (p *province) sign() registry.Update {
 	h := p.NextHead(p.w.now(), nil)
-	return registry.Update{Province: p.Code, Head: h.Raw, List: p.Lists[len(p.Lists)-1].Raw, Leaves: slices.Clone(p.Leaves)}
+	return registry.Update{
+		Province: p.Code,
+		Head:     h.Raw,
+		List:     p.Lists[len(p.Lists)-1].Raw,
+		Leaves:   slices.Clone(p.Leaves),
+	}
 }
 
 // revoke logs one batch for each handle, and gives origin the next head.
@@ -162,7 +167,12 @@ type site struct {
 }
 
 func (w *world) site() *site {
-	r := must(standalone.Open(standalone.Config{Dir: "/mirror", Pin: w.Chain[0].Digest, FS: consensustest.MemFS(), Clock: w.clock}))
+	r := must(standalone.Open(standalone.Config{
+		Dir:   "/mirror",
+		Pin:   w.Chain[0].Digest,
+		FS:    consensustest.MemFS(),
+		Clock: w.clock,
+	}))
 	w.t.Cleanup(func() { w.check(r.Close()) })
 	s := &site{Registry: r, w: w}
 	s.restartPublisher()
@@ -175,7 +185,12 @@ func (s *site) restartPublisher() {
 }
 
 func (s *site) follower(sources ...files.Source) *files.Follower {
-	return must(files.NewFollower(files.FollowerConfig{Sources: sources, Registry: s.Registry, Pin: s.w.Chain[0].Digest, Clock: s.w.clock}))
+	return must(files.NewFollower(files.FollowerConfig{
+		Sources:  sources,
+		Registry: s.Registry,
+		Pin:      s.w.Chain[0].Digest,
+		Clock:    s.w.clock,
+	}))
 }
 
 func (s *site) follow(sources ...files.Source) *files.Follower {
@@ -204,7 +219,12 @@ func (s *site) wantStatus(p *province, handle string, want statuslog.Status) {
 	s.w.t.Helper()
 	d := s.ReadTx()
 	defer d.Close()
-	entries := must(d.Events(p.Code, consensustest.Police, statuslog.KindCredential, consensustest.Revoked(handle).Subject))
+	entries := must(d.Events(
+		p.Code,
+		consensustest.Police,
+		statuslog.KindCredential,
+		consensustest.Revoked(handle).Subject,
+	))
 	if got := statuslog.Fold(entries, s.w.now()).Status; got != want {
 		s.w.t.Errorf("status(%s, %q) = %v, want %v", p.Code, handle, got, want)
 	}
@@ -290,10 +310,15 @@ func (s *memoryDir) put(w *world, base bool) {
 		defer s.files.Store(delta.PointerName, pointer)
 	}
 	raw := must(from.Fetch(ctx, name))
-	w.check(s.walker.EachPart(ctx, from, must(delta.ReadManifest(raw)), func(name string, fetch func() ([]byte, error)) error {
-		part, err := fetch()
-		s.files.Store(name, part)
-		return cmp.Or(err, delta.Check(name, part))
-	}))
+	w.check(s.walker.EachPart(
+		ctx,
+		from,
+		must(delta.ReadManifest(raw)),
+		func(name string, fetch func() ([]byte, error)) error {
+			part, err := fetch()
+			s.files.Store(name, part)
+			return cmp.Or(err, delta.Check(name, part))
+		},
+	))
 	s.files.Store(name, raw)
 }

@@ -75,7 +75,8 @@ func (m *Manager) writeQueries(ctx context.Context, id string, to *cbor.Encoder)
 // Restore durably adds the records of a backup to the store of a stopped node. It uses Dir, Own, Logger, FS and Keys of cfg.
 func Restore(cfg Config, from io.Reader) (err error) {
 	store := local.Open(cfg.Files(), cfg.Dir, cfg.Logger)
-	defer func() { err = cmp.Or(err, store.Sync(), store.Close(store.Clean())) }() // a crash before the restore still leaves its gap
+	// a crash before the restore still leaves its gap
+	defer func() { err = cmp.Or(err, store.Sync(), store.Close(store.Clean())) }()
 	for in := cbor.NewDecoder(from); err == nil; {
 		var uses []wire.Use
 		if err = in.Decode(&uses); errors.Is(err, io.EOF) {

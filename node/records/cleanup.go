@@ -43,7 +43,12 @@ func (m *Manager) Cleanup(ctx context.Context) error {
 	m.mu.Lock()
 	maps.DeleteFunc(m.gapCounts, func(s gapSource, _ int) bool { return s.day.Last() < m.start(row.Gaps) })
 	m.mu.Unlock()
-	err := errors.Join(m.store.ExpireDamaged(m.start(row.Verdicts)), m.expire(ctx), m.shrink(ctx, row.Verdicts), m.shrink(ctx, row.Queries))
+	err := errors.Join(
+		m.store.ExpireDamaged(m.start(row.Verdicts)),
+		m.expire(ctx),
+		m.shrink(ctx, row.Verdicts),
+		m.shrink(ctx, row.Queries),
+	)
 	err = errors.Join(err, m.store.Purge(ctx), m.limitOutgoing())
 	if m.cfg.Database != nil {
 		err = errors.Join(err, m.expireDatabase(ctx))
@@ -60,7 +65,12 @@ func partitionsOf(usage map[local.Share]local.Usage) []row.Partition {
 	return slices.SortedFunc(maps.Keys(all), func(a, b row.Partition) int { return cmp.Compare(a.Last(), b.Last()) })
 }
 
-func (m *Manager) remove(ctx context.Context, p row.Partition, selects func(local.Share) bool, take func([]wire.Use) error) error {
+func (m *Manager) remove(
+	ctx context.Context,
+	p row.Partition,
+	selects func(local.Share) bool,
+	take func([]wire.Use) error,
+) error {
 	defer m.noteChange()
 	return m.store.Remove(ctx, local.Removal{Partition: p, Sender: m.cfg.senderOf, Selects: selects, Take: take})
 }

@@ -39,7 +39,15 @@ type testCluster struct {
 }
 
 func startCluster(t *testing.T, own trust.Province, to Provinces, change func(*Config)) *testCluster {
-	c := &testCluster{t: t, own: own, to: to, change: change, running: map[string]*testManager{}, disks: map[string]*vfs.MemFS{}, cut: map[string]bool{}}
+	c := &testCluster{
+		t:       t,
+		own:     own,
+		to:      to,
+		change:  change,
+		running: map[string]*testManager{},
+		disks:   map[string]*vfs.MemFS{},
+		cut:     map[string]bool{},
+	}
 	c.members = []string{"a", "b", "c"}
 	for _, id := range c.members {
 		c.start(id)
@@ -134,7 +142,9 @@ func (m member) Call(ctx context.Context, to, kind string, request []byte) ([]by
 	if d == nil {
 		return nil, transport.ErrNotReached
 	}
-	table := feature.Table([]feature.Feature{{Calls: Calls(func() *Manager { return d.Manager })}}, func(string) error { return nil })
+	table := feature.Table([]feature.Feature{{Calls: Calls(func() *Manager { return d.Manager })}}, func(string) error {
+		return nil
+	})
 	return table.Serve(ctx, m.id, kind, request)
 }
 
@@ -164,7 +174,9 @@ func TestQueryAsksAllMembers(t *testing.T) {
 		}
 		c.isolate("a", true)
 		got := b.find(one)
-		if !slices.Equal(got.Missing, []string{"a"}) || !got.names(zj, then, gapUnavailable) || got.names(zj, then-1, "") {
+		if !slices.Equal(got.Missing, []string{"a"}) ||
+			!got.names(zj, then, gapUnavailable) ||
+			got.names(zj, then-1, "") {
 			t.Errorf("the answer is %+v, want a missing, and a gap from its oldest record on", got)
 		}
 		c.isolate("a", false)
@@ -177,7 +189,9 @@ func TestLostDisk(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		lists := new(founding)
 		abroad := open(t, zj, asIs)
-		c := startCluster(t, sh, &provinces{at: map[trust.Province]*testManager{zj: abroad}}, func(c *Config) { c.Registry = lists })
+		c := startCluster(t, sh, &provinces{at: map[trust.Province]*testManager{zj: abroad}}, func(c *Config) {
+			c.Registry = lists
+		})
 		lists.Store(true)
 		later(time.Hour)
 		now := present()

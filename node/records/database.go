@@ -62,7 +62,9 @@ func (m *Manager) move(ctx context.Context) error {
 		if time.Since(start) >= moveInterval {
 			break
 		}
-		err := m.remove(ctx, p, func(local.Share) bool { return true }, func(uses []wire.Use) error { return m.moveGroup(ctx, p, uses) })
+		err := m.remove(ctx, p, func(local.Share) bool { return true }, func(uses []wire.Use) error {
+			return m.moveGroup(ctx, p, uses)
+		})
 		if err != nil {
 			return err
 		}
@@ -84,7 +86,8 @@ func (m *Manager) checkDatabase(ctx context.Context) error {
 	if err != nil || writes >= m.moved.Writes {
 		return err
 	}
-	m.cfg.Logger.Error("PostgreSQL has lost records of use; answers name their days as gaps", "writes", m.moved.Writes-writes)
+	m.cfg.Logger.Error("PostgreSQL has lost records of use; answers name their days as gaps",
+		"writes", m.moved.Writes-writes)
 	var gaps []wire.Use
 	for day, last := range m.moved.Days {
 		if last > writes {

@@ -242,7 +242,12 @@ func TestFlood(t *testing.T) {
 		for day := range trust.Time(10) {
 			flood := make([]wire.Use, wire.MaxUses)
 			for i := range flood {
-				flood[i] = told(zj, trust.Subject{byte(i), byte(i >> 8), byte(day), byte(i * 7), byte(i * 13), 1}, byte(i), now-day*aDay)
+				flood[i] = told(
+					zj,
+					trust.Subject{byte(i), byte(i >> 8), byte(day), byte(i * 7), byte(i * 13), 1},
+					byte(i),
+					now-day*aDay,
+				)
 			}
 			if _, err := d.Receive(t.Context(), flood); err != nil {
 				t.Fatal(err)

@@ -177,7 +177,10 @@ func (d *testManager) find(subject trust.Subject) Answer {
 // names reports whether a gap covers a province's check at a time. An empty cause matches any.
 func (a Answer) names(verifier trust.Province, at trust.Time, cause string) bool {
 	return slices.ContainsFunc(a.Gaps, func(g api.UseGap) bool {
-		return g.From <= at && at <= g.Until && cmp.Or(g.Province, verifier) == verifier && cmp.Or(cause, g.Cause) == g.Cause
+		return g.From <= at &&
+			at <= g.Until &&
+			cmp.Or(g.Province, verifier) == verifier &&
+			cmp.Or(cause, g.Cause) == g.Cause
 	})
 }
 

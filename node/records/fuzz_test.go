@@ -13,8 +13,14 @@ import (
 // FuzzUsesRequest checks that any request is either rejected or yields a page within the limits.
 func FuzzUsesRequest(f *testing.F) {
 	for _, body := range []string{
-		`{}`, `{"limit":1024}`, `{"limit":1025}`, `{"until":"2026-01-01T00:00:00Z","before":"` + strings.Repeat("0a", 24) + `"}`,
-		`{"before":"` + strings.Repeat("ff", 24) + `"}`, `{"before":"0"}`, `{"before":"` + strings.Repeat("zz", 24) + `"}`, `{"until":"0001-01-01T00:00:00Z"}`,
+		`{}`,
+		`{"limit":1024}`,
+		`{"limit":1025}`,
+		`{"until":"2026-01-01T00:00:00Z","before":"` + strings.Repeat("0a", 24) + `"}`,
+		`{"before":"` + strings.Repeat("ff", 24) + `"}`,
+		`{"before":"0"}`,
+		`{"before":"` + strings.Repeat("zz", 24) + `"}`,
+		`{"until":"0001-01-01T00:00:00Z"}`,
 	} {
 		f.Add([]byte(body))
 	}

@@ -55,7 +55,10 @@ func isGap(u wire.Use) bool { return u.Subject == row.GapSubject }
 
 // gap returns a record for each day of p. verifier is empty at a mirror.
 func (m *Manager) gap(verifier, home trust.Province, p period, cause string) (uses []wire.Use) {
-	for from, until := max(p.from, m.start(row.Gaps), 1), min(p.until, m.now().Add(maxSkew)); from <= until; from = row.DayOf(from).Last() + 1 {
+	for from, until := max(p.from, m.start(row.Gaps), 1), min(
+		p.until,
+		m.now().Add(maxSkew),
+	); from <= until; from = row.DayOf(from).Last() + 1 {
 		u := gapRecord(cmp.Or(verifier, home), home, period{from, min(until, row.DayOf(from).Last())}, cause)
 		_, _ = rand.Read(u.ID[:])
 		uses = append(uses, u)
@@ -128,7 +131,8 @@ func (m *Manager) bounded(u wire.Use) wire.Use {
 		p = wholeDay(source.day)
 	}
 	m.mu.Unlock()
-	if name, _ := mirrorIn(&u); name != "" && cause != gapCrash && cause != gapNotDelivered { // a mirror speaks only of its own verdicts
+	// a mirror speaks only of its own verdicts
+	if name, _ := mirrorIn(&u); name != "" && cause != gapCrash && cause != gapNotDelivered {
 		cause = gapNotWritten
 	}
 	u = gapRecord(u.Verifier, u.Home, p, cause)
@@ -151,7 +155,10 @@ func joinGaps(gaps []api.UseGap, within period) []api.UseGap {
 		var joined []api.UseGap
 		for _, g := range gaps {
 			n := len(joined) - 1
-			if n >= 0 && joined[n].Province == g.Province && joined[n].Cause == g.Cause && g.From-joined[n].Until <= apart {
+			if n >= 0 &&
+				joined[n].Province == g.Province &&
+				joined[n].Cause == g.Cause &&
+				g.From-joined[n].Until <= apart {
 				joined[n].Until = max(joined[n].Until, g.Until)
 			} else {
 				joined = append(joined, g)

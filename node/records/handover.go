@@ -36,11 +36,24 @@ func (m *Manager) HandOver(ctx context.Context, id string, lose bool, remove fun
 	case lose || (err == nil && len(left.Oldest) == 0):
 		err = remove()
 	case err != nil:
-		err = trust.Refuse(trust.HoldsRecords, "%s does not say whether it has records of use that exist nowhere else; start it, or accept their loss with --lose-records", id)
+		err = trust.Refuse(
+			trust.HoldsRecords,
+			"%s does not say whether it has records of use that exist nowhere else; start it, or accept their loss with --lose-records",
+			id,
+		)
 	case left.Oldest[m.cfg.Own] != 0 && !left.Database:
-		err = trust.Refuse(trust.HoldsRecords, "only %s has some records of use, the oldest of %s; move them to PostgreSQL first (docs/operate/routine.md), or accept their loss with --lose-records", id, left.Oldest[m.cfg.Own])
+		err = trust.Refuse(
+			trust.HoldsRecords,
+			"only %s has some records of use, the oldest of %s; move them to PostgreSQL first (docs/operate/routine.md), or accept their loss with --lose-records",
+			id,
+			left.Oldest[m.cfg.Own],
+		)
 	default:
-		err = trust.Refuse(trust.HoldsRecords, "%s has records of use that still wait for PostgreSQL or for another province; try again later, or accept their loss with --lose-records", id)
+		err = trust.Refuse(
+			trust.HoldsRecords,
+			"%s has records of use that still wait for PostgreSQL or for another province; try again later, or accept their loss with --lose-records",
+			id,
+		)
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*announceWithin)

@@ -52,7 +52,11 @@ func Calls(manager func() *Manager) []feature.Call {
 	}
 }
 
-func serve[Q, A any](manager func() *Manager, kind string, handle func(*Manager, context.Context, Q) (A, error)) feature.Call {
+func serve[Q, A any](
+	manager func() *Manager,
+	kind string,
+	handle func(*Manager, context.Context, Q) (A, error),
+) feature.Call {
 	return feature.Serve(kind, func(ctx context.Context, q Q) (none A, _ error) {
 		if m := manager(); m != nil {
 			return handleOpen(ctx, m, handle, q)
@@ -61,7 +65,12 @@ func serve[Q, A any](manager func() *Manager, kind string, handle func(*Manager,
 	})
 }
 
-func handleOpen[Q, A any](ctx context.Context, m *Manager, handle func(*Manager, context.Context, Q) (A, error), q Q) (none A, _ error) {
+func handleOpen[Q, A any](
+	ctx context.Context,
+	m *Manager,
+	handle func(*Manager, context.Context, Q) (A, error),
+	q Q,
+) (none A, _ error) {
 	ctx, done, err := m.begin(ctx)
 	if err != nil {
 		return none, err
@@ -71,7 +80,13 @@ func handleOpen[Q, A any](ctx context.Context, m *Manager, handle func(*Manager,
 }
 
 // call sends a call to a member, which may be this node.
-func call[Q, A any](ctx context.Context, m *Manager, id, kind string, handle func(*Manager, context.Context, Q) (A, error), q Q) (A, error) {
+func call[Q, A any](
+	ctx context.Context,
+	m *Manager,
+	id, kind string,
+	handle func(*Manager, context.Context, Q) (A, error),
+	q Q,
+) (A, error) {
 	if id == m.cfg.Node {
 		return handleOpen(ctx, m, handle, q)
 	}
@@ -93,8 +108,10 @@ type summary struct {
 	Number  uint64     // counts the store's summaries; each is durable before it is sent. 0: there is none
 	Made    trust.Time // the store has the records of all earlier verdicts, or gaps for them
 
-	Oldest map[trust.Province]trust.Time // of the rows, under the own province, and of each other province's queues; never changed
-	Next   trust.Time                    // records that arrive later are not older than this
+	// of the rows, under the own province, and of each other province's queues; never changed
+	Oldest map[trust.Province]trust.Time
+	// records that arrive later are not older than this
+	Next trust.Time
 
 	Since    trust.Time // the cluster can account for its records only from then on; 0: since it was founded
 	Database bool       // some of the node's records may be in PostgreSQL
@@ -176,7 +193,8 @@ func (m *Manager) loseStore(s *summary) {
 		if p := (period{s.from(home), m.now()}); p.from <= p.until {
 			m.losses[loss{home, gapLost}] = m.losses[loss{home, gapLost}].with(p)
 			if home == m.cfg.Own {
-				m.cfg.Logger.Warn("a node's records of use are gone; answers name their period as a gap", "node", s.Node, "from", p.from)
+				m.cfg.Logger.Warn("a node's records of use are gone; answers name their period as a gap",
+					"node", s.Node, "from", p.from)
 			}
 		}
 	}
@@ -206,7 +224,10 @@ func (m *Manager) serveUses(ctx context.Context, r usesRequest) (response usesRe
 
 // exchange sends this node's summary and a query, which may be nil, to all other members at once. It notes their summaries, and returns
 // their responses and the ids of those that gave none.
-func (m *Manager) exchange(ctx context.Context, q *wire.UseQuery) (responses map[string]usesResponse, missing []string) {
+func (m *Manager) exchange(
+	ctx context.Context,
+	q *wire.UseQuery,
+) (responses map[string]usesResponse, missing []string) {
 	request := usesRequest{Summary: m.summary(), Query: q}
 	ids := m.otherIDs()
 	all := make([]usesResponse, len(ids))

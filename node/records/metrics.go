@@ -37,8 +37,17 @@ type metrics struct {
 
 func newMetrics() *metrics {
 	m := &metrics{
-		events: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hutong_use_records_total", Help: "Records of use, by event."}, []string{"event"}),
-		lost:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: "hutong_use_records_lost_total", Help: "Records of use that were lost, by reason."}, []string{"reason"}),
+		events: prometheus.NewCounterVec(
+			prometheus.CounterOpts{Name: "hutong_use_records_total", Help: "Records of use, by event."},
+			[]string{"event"},
+		),
+		lost: prometheus.NewCounterVec(
+			prometheus.CounterOpts{
+				Name: "hutong_use_records_lost_total",
+				Help: "Records of use that were lost, by reason.",
+			},
+			[]string{"reason"},
+		),
 	}
 	for _, reason := range []string{lostQueue, lostDisk, lostAge, lostSize, lostRefused} {
 		m.lost.WithLabelValues(reason)
@@ -54,17 +63,34 @@ func (m *metrics) lose(reason string, n int) {
 	}
 }
 
-var waitingDesc = prometheus.NewDesc("hutong_use_records_waiting_seconds", "Age of the oldest undelivered record of use, by province.", []string{"province"}, nil)
+var waitingDesc = prometheus.NewDesc(
+	"hutong_use_records_waiting_seconds",
+	"Age of the oldest undelivered record of use, by province.",
+	[]string{"province"},
+	nil,
+)
 
 var databaseDesc = gauge("hutong_use_records_database", "1 if records.postgres is set, else 0. Absent at a mirror.")
 
 func gauge(name, help string) *prometheus.Desc { return prometheus.NewDesc(name, help, nil, nil) }
 
 var gauges = map[*prometheus.Desc]func(*api.RecordsState) int64{
-	gauge("hutong_use_records_bytes", "Size of the records of use before compression."):     func(s *api.RecordsState) int64 { return s.Bytes },
-	gauge("hutong_use_records_keep_days", "The setting records.keep."):                      func(s *api.RecordsState) int64 { return s.KeepDays },
-	gauge("hutong_use_records_capacity_days", "Days that fit at the present rate, or 0."):   func(s *api.RecordsState) int64 { return s.CapacityDays },
-	gauge("hutong_use_records_database_failing_seconds", "How long PostgreSQL has failed."): func(s *api.RecordsState) int64 { return s.FailingSeconds },
+	gauge(
+		"hutong_use_records_bytes",
+		"Size of the records of use before compression.",
+	): func(s *api.RecordsState) int64 { return s.Bytes },
+	gauge(
+		"hutong_use_records_keep_days",
+		"The setting records.keep.",
+	): func(s *api.RecordsState) int64 { return s.KeepDays },
+	gauge(
+		"hutong_use_records_capacity_days",
+		"Days that fit at the present rate, or 0.",
+	): func(s *api.RecordsState) int64 { return s.CapacityDays },
+	gauge(
+		"hutong_use_records_database_failing_seconds",
+		"How long PostgreSQL has failed.",
+	): func(s *api.RecordsState) int64 { return s.FailingSeconds },
 }
 
 // State describes this node's records, as they were a few seconds ago.
@@ -106,7 +132,8 @@ func (m *Manager) measure() (oldest map[trust.Province]trust.Time, _ error) {
 			daily[share.Day] += usage.Bytes
 			busiest = max(busiest, daily[share.Day])
 		}
-		if m.cfg.Database != nil && (!reached || usage.Oldest < now.Add(-lateness)) { // under load, the database is always some seconds behind
+		// under load, the database is always some seconds behind
+		if m.cfg.Database != nil && (!reached || usage.Oldest < now.Add(-lateness)) {
 			toMove[share.Day] = true
 		}
 	}
@@ -138,7 +165,11 @@ func (m *Manager) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(value(&state)))
 	}
 	if m.cfg.Own != "" {
-		to <- prometheus.MustNewConstMetric(databaseDesc, prometheus.GaugeValue, map[bool]float64{true: 1}[state.Database])
+		to <- prometheus.MustNewConstMetric(
+			databaseDesc,
+			prometheus.GaugeValue,
+			map[bool]float64{true: 1}[state.Database],
+		)
 	}
 	for home, seconds := range m.waiting() {
 		to <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, float64(seconds), string(home))

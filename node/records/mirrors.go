@@ -37,7 +37,8 @@ func (m *Manager) FromMirror(name string, uses []wire.Use) (int, error) {
 		if _, query := queries.RecordedIn(&u); query || !listed || u.Requester+u.Matter+u.Case+u.Purpose != "" {
 			continue
 		}
-		id := sm3.Sum(append(u.ID[:], name...)) // with an id of its choice, a mirror could replace the record of another
+		// with an id of its choice, a mirror could replace the record of another
+		id := sm3.Sum(append(u.ID[:], name...))
 		u.ID = [16]byte(id[:])
 		u.Verifier = m.cfg.Own
 		u.Reasons = slices.Concat([]string{mirrorTag, name}, u.Reasons[:min(len(u.Reasons), wire.MaxUseReasons-2)])

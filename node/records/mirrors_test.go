@@ -137,6 +137,7 @@ func TestMirrorFloodHarmsOnlyItself(t *testing.T) {
 	others := node.ask(sh, subject, 10)
 	own := node.ask(sh, flood[0].Subject, 10)
 	if len(others) != 2 || len(own) != 0 {
-		t.Errorf("after the cleanup: %d older records of others and %d of the flood, want 2 and 0", len(others), len(own))
+		t.Errorf("after the cleanup: %d older records of others and %d of the flood, want 2 and 0",
+			len(others), len(own))
 	}
 }

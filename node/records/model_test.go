@@ -50,7 +50,9 @@ func TestHistories(t *testing.T) {
 				later(24*time.Hour - 5*time.Minute) // the day changes
 				h := &history{Rand: rand.New(rand.NewPCG(uint64(seed), 0)), t: t, safe: map[string]bool{}}
 				lists := new(founding)
-				h.clusters[0] = startCluster(t, sh, &provinces{err: wire.ErrBusy}, func(c *Config) { c.Registry = lists })
+				h.clusters[0] = startCluster(t, sh, &provinces{err: wire.ErrBusy}, func(c *Config) {
+					c.Registry = lists
+				})
 				h.clusters[1] = startCluster(t, zj, h.clusters[0], func(c *Config) { c.Registry = lists })
 				lists.Store(true)
 				later(3 * time.Second)
@@ -115,7 +117,8 @@ func (h *history) traffic(calm bool) {
 		case kind == 1:
 			_, err = d.StoreQuery([]wire.Use{u})
 		default:
-			if len(c.running) == 3 && !slices.Contains(slices.Collect(maps.Values(c.cut)), true) { // the members hear of it
+			// the members hear of it
+			if len(c.running) == 3 && !slices.Contains(slices.Collect(maps.Values(c.cut)), true) {
 				u.Time -= trust.Time(h.IntN(5)) * 7 * aDay
 			}
 			_, err = d.Receive(h.t.Context(), []wire.Use{u})
@@ -154,8 +157,11 @@ func (h *history) check(delivered bool) (lacking int) {
 				continue
 			}
 			lacking++
-			if times[u.Requester] > 1 || (delivered && h.safe[u.Requester]) || (!a.names(u.Verifier, u.Time, "") && (len(a.Missing) == 0 || delivered)) {
-				h.t.Fatalf("at %s, %s shows record %s (%s, %s) %d times; gaps %v", present(), id, u.Requester, u.Verifier, u.Time, times[u.Requester], a.Gaps)
+			if times[u.Requester] > 1 ||
+				(delivered && h.safe[u.Requester]) ||
+				(!a.names(u.Verifier, u.Time, "") && (len(a.Missing) == 0 || delivered)) {
+				h.t.Fatalf("at %s, %s shows record %s (%s, %s) %d times; gaps %v",
+					present(), id, u.Requester, u.Verifier, u.Time, times[u.Requester], a.Gaps)
 			}
 		}
 		if delivered && a.names(sh, present(), "") {

@@ -23,7 +23,9 @@ import (
 
 func withDatabase(t *testing.T, server *servers.Database) suite {
 	s := suite{server: server}
-	s.testManager = open(t, sh, func(c *Config) { c.Database = trusttest.Must(postgres.New(server.Address, [][16]byte{secret})) })
+	s.testManager = open(t, sh, func(c *Config) {
+		c.Database = trusttest.Must(postgres.New(server.Address, [][16]byte{secret}))
+	})
 	s.sql(`DROP TABLE IF EXISTS hutong_records, hutong_records_schema, hutong_records_writers`)
 	return s
 }
@@ -63,8 +65,11 @@ func refusing(fault, remedy, message string) func(*testing.T, suite) {
 var forPostgreSQL = map[string]func(*testing.T, suite){
 	"read-only": refusing(`ALTER DATABASE postgres SET default_transaction_read_only = on`,
 		`BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT`, "read-only"),
-	"newer schema": refusing(`UPDATE hutong_records_schema SET version = 2`, `UPDATE hutong_records_schema SET version = 1`,
-		"version 2, but this program reads only version 1"),
+	"newer schema": refusing(
+		`UPDATE hutong_records_schema SET version = 2`,
+		`UPDATE hutong_records_schema SET version = 1`,
+		"version 2, but this program reads only version 1",
+	),
 	// A trigger stands in for the full disk, in the middle of the transaction.
 	"full": refusing(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
 		CREATE TRIGGER refuse AFTER INSERT ON hutong_records FOR EACH ROW EXECUTE FUNCTION refuse()`,
@@ -101,7 +106,9 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		kept := present() - 2*aDay
 		lost := present() - 9*aDay
 		s.receive(told(zj, one, 1, kept))
-		s.settled().sql(`CREATE TABLE backup AS TABLE hutong_records; CREATE TABLE writers AS TABLE hutong_records_writers`)
+		s.settled().sql(
+			`CREATE TABLE backup AS TABLE hutong_records; CREATE TABLE writers AS TABLE hutong_records_writers`,
+		)
 		s.receive(told(zj, one, 2, lost))
 		s.settled().sql(`TRUNCATE hutong_records, hutong_records_writers; INSERT INTO hutong_records TABLE backup;
 			INSERT INTO hutong_records_writers TABLE writers; DROP TABLE backup, writers`)
@@ -118,13 +125,16 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 	},
 	"all nodes are replaced": func(t *testing.T, s suite) {
 		s.settled() // creates the tables
-		c := startCluster(t, sh, nil, func(c *Config) { c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret})) })
+		c := startCluster(t, sh, nil, func(c *Config) {
+			c.Database = trusttest.Must(postgres.New(s.server.Address, [][16]byte{secret}))
+		})
 		repeated := told(zj, one, 1, present())
 		for _, id := range []string{"a", "b", "c"} {
 			c.join(id + "2")
 			c.at(id).Judged(judged(sh, one, verdict.Valid), "")
 			c.at(id).receive(repeated)
-			for start := time.Now(); c.remove(id+"2", id, false) != nil; { // each call waits two seconds for the database
+			// each call waits two seconds for the database
+			for start := time.Now(); c.remove(id+"2", id, false) != nil; {
 				if time.Since(start) > time.Minute {
 					t.Fatalf("%s still has records: %+v", id, c.at(id).State())
 				}
@@ -167,7 +177,9 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		s.receive(told(zj, subject, 1, present()), revoked)
 		var tags, lengths int
 		var all []byte
-		err := s.settled().server.DB.QueryRow(`SELECT count(DISTINCT tag), count(DISTINCT length(ciphertext)), string_agg(uuid_send(tag) || ciphertext, '') FROM hutong_records`).Scan(&tags, &lengths, &all)
+		err := s.settled().server.DB.QueryRow(
+			`SELECT count(DISTINCT tag), count(DISTINCT length(ciphertext)), string_agg(uuid_send(tag) || ciphertext, '') FROM hutong_records`,
+		).Scan(&tags, &lengths, &all)
 		if err != nil || tags != 2 || lengths != 1 || regexp.MustCompile("subject|revoked|310000|330000").Match(all) {
 			t.Errorf("%d tags, %d lengths, %q, %v, want 2, 1 and nothing readable", tags, lengths, all, err)
 		}
@@ -194,7 +206,9 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		}
 		s.receive(uses...)
 		var correlation float64
-		err := s.settled().server.DB.QueryRow(`SELECT corr(length(ciphertext), (ctid::text::point)[0]) FROM hutong_records`).Scan(&correlation)
+		err := s.settled().server.DB.QueryRow(
+			`SELECT corr(length(ciphertext), (ctid::text::point)[0]) FROM hutong_records`,
+		).Scan(&correlation)
 		wantAll(t, s.find(uses[0].Subject), 1)
 		if err != nil || math.Abs(correlation) > 0.3 {
 			t.Errorf("place and subject correlate by %.2f, %v", correlation, err)
@@ -220,7 +234,11 @@ var forPostgreSQL = map[string]func(*testing.T, suite){
 		if postgres.Check(address) == nil || store.Prepare(t.Context()) == nil {
 			t.Error("no error without the file")
 		}
-		err := errors.Join(os.WriteFile(file, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600), postgres.Check(address), store.Prepare(t.Context()))
+		err := errors.Join(
+			os.WriteFile(file, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600),
+			postgres.Check(address),
+			store.Prepare(t.Context()),
+		)
 		if err != nil {
 			t.Error(err)
 		}

@@ -67,14 +67,22 @@ type Registry interface {
 
 // Config configures a Manager.
 type Config struct {
-	Dir          string         // used only for records; created with mode 0700
-	Own          trust.Province // empty at a mirror, where all records wait for delivery
-	Node         string         // this node's id in its cluster
-	Joined       bool           // the cluster ran before this node
-	Keep         time.Duration  // how long the record of a verdict is kept
-	KeepQueries  time.Duration  // the same for a query; Keep counts if it is longer
-	MaxBytes     int64          // limit before compression, for the records of queries and for those of verdicts; 0: a quarter of the disk
-	SendEvery    time.Duration  // interval between delivery attempts
+	// used only for records; created with mode 0700
+	Dir string
+	// empty at a mirror, where all records wait for delivery
+	Own trust.Province
+	// this node's id in its cluster
+	Node string
+	// the cluster ran before this node
+	Joined bool
+	// how long the record of a verdict is kept
+	Keep time.Duration
+	// the same for a query; Keep counts if it is longer
+	KeepQueries time.Duration
+	// limit before compression, for the records of queries and for those of verdicts; 0: a quarter of the disk
+	MaxBytes int64
+	// interval between delivery attempts
+	SendEvery    time.Duration
 	Registry     Registry
 	Members      Members         // nil: there are no other nodes
 	Database     *postgres.Store // may be nil; the Manager closes it
@@ -172,7 +180,11 @@ func (m *Manager) open(cfg Config) {
 // every province gets a gap from the last saved summary until now.
 func (m *Manager) resume() {
 	last := saved{Others: map[string]summary{}}
-	err := cmp.Or(m.store.Load(savedName, &last), m.store.Load(movedName, &m.moved), m.store.Load(expiredName, &m.expired))
+	err := cmp.Or(
+		m.store.Load(savedName, &last),
+		m.store.Load(movedName, &m.moved),
+		m.store.Load(expiredName, &m.expired),
+	)
 	if err != nil && m.store.Err() == nil { // it then counts as a new store, whose past is a gap
 		m.cfg.Logger.Error("cannot read the summaries of the record store", "error", err)
 		last = saved{Others: map[string]summary{}}

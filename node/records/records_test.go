@@ -24,8 +24,9 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 		d.run(&provinces{})
 		d.Judged(judged(sh, one, verdict.Invalid), welfare)
 		d.Judged(judged(sh, two, verdict.Valid), "")
-		d.Judged(&verdict.Verdict{Result: verdict.Invalid, Subject: one}, "")                        // no proven issuer
-		d.Judged(&verdict.Verdict{Result: verdict.Valid, Issuer: &verdict.Issuer{Province: sh}}, "") // it has no subject
+		d.Judged(&verdict.Verdict{Result: verdict.Invalid, Subject: one}, "") // no proven issuer
+		// it has no subject
+		d.Judged(&verdict.Verdict{Result: verdict.Valid, Issuer: &verdict.Issuer{Province: sh}}, "")
 		now := trust.TimeOf(time.Now())
 		later(2 * flushInterval)
 
@@ -34,8 +35,14 @@ func TestAVerdictLeavesARecord(t *testing.T) {
 			t.Fatalf("%d records, want 1", len(got))
 		}
 		u := got[0]
-		if u.Time != now || u.Verifier != sh || u.Requester != welfare || u.Home != sh || u.Authority != police ||
-			u.Result != wire.UseInvalid || !slices.Equal(u.Reasons, []string{"credential-revoked"}) || u.ID == [16]byte{} {
+		if u.Time != now ||
+			u.Verifier != sh ||
+			u.Requester != welfare ||
+			u.Home != sh ||
+			u.Authority != police ||
+			u.Result != wire.UseInvalid ||
+			!slices.Equal(u.Reasons, []string{"credential-revoked"}) ||
+			u.ID == [16]byte{} {
 			t.Errorf("record %+v", u)
 		}
 		if got := d.ask(sh, two, 10); len(got) != 1 || got[0].Requester != "" || got[0].Result != wire.UseValid {
@@ -167,7 +174,10 @@ func TestNothingElseIsWritten(t *testing.T) {
 		to := &provinces{err: errors.New("out of reach")}
 		d.run(to)
 		v := judged(sh, one, verdict.Invalid)
-		v.Credential = &verdict.Credential{Digest: trust.Digest{0xee}, Face: []verdict.Claim{{Name: "姓名", Value: "张三"}}}
+		v.Credential = &verdict.Credential{
+			Digest: trust.Digest{0xee},
+			Face:   []verdict.Claim{{Name: "姓名", Value: "张三"}},
+		}
 		d.Judged(v, "")
 		later(time.Minute)
 		uses := d.outgoing()
@@ -175,9 +185,20 @@ func TestNothingElseIsWritten(t *testing.T) {
 			t.Fatalf("%d records wait, want 1", len(uses))
 		}
 		uses[0].ID = [16]byte{}
-		want := wire.Use{Time: v.EvaluatedAt, Verifier: zj, Home: sh, Authority: police, Subject: one, Result: wire.UseInvalid, Reasons: []string{"credential-revoked"}}
+		want := wire.Use{
+			Time:      v.EvaluatedAt,
+			Verifier:  zj,
+			Home:      sh,
+			Authority: police,
+			Subject:   one,
+			Result:    wire.UseInvalid,
+			Reasons:   []string{"credential-revoked"},
+		}
 		got := uses[0]
-		if !slices.Equal(got.Reasons, want.Reasons) || got.Position() != want.Position() || got.Subject != want.Subject || got.Requester != "" {
+		if !slices.Equal(got.Reasons, want.Reasons) ||
+			got.Position() != want.Position() ||
+			got.Subject != want.Subject ||
+			got.Requester != "" {
 			t.Errorf("record %+v, want %+v", got, want)
 		}
 		if strings.Contains(d.log.String(), one.String()) {

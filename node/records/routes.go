@@ -86,7 +86,14 @@ func (h *handler) find(c *route.Call) error {
 		return err
 	}
 	found := answer.Uses
-	resp := api.Uses{Province: q.Home, Since: answer.Since, QueriesSince: answer.QueriesSince, Missing: answer.Missing, Gaps: answer.Gaps, Uses: make([]api.Use, len(found))}
+	resp := api.Uses{
+		Province:     q.Home,
+		Since:        answer.Since,
+		QueriesSince: answer.QueriesSince,
+		Missing:      answer.Missing,
+		Gaps:         answer.Gaps,
+		Uses:         make([]api.Use, len(found)),
+	}
 	for i := range found {
 		resp.Uses[i] = showUse(&found[i])
 	}
@@ -98,7 +105,14 @@ func (h *handler) find(c *route.Call) error {
 }
 
 func showUse(u *wire.Use) api.Use {
-	shown := api.Use{Time: u.Time, Province: u.Verifier, Requester: u.Requester, Authority: u.Authority, Result: useResults[u.Result], Reasons: []api.UseReason{}}
+	shown := api.Use{
+		Time:      u.Time,
+		Province:  u.Verifier,
+		Requester: u.Requester,
+		Authority: u.Authority,
+		Result:    useResults[u.Result],
+		Reasons:   []api.UseReason{},
+	}
 	if asked, ok := queries.RecordedIn(u); ok {
 		shown.Result = ""
 		shown.Query = asked.Query
@@ -130,9 +144,13 @@ func (h *handler) query(in *api.UsesRequest, issuer string) (q wire.UseQuery, er
 		return q, err
 	}
 	if q.Home != h.Province {
-		return q, trust.Refuse(trust.ForeignProvince, "the credential's home province stores its records of use: ask a node there")
+		return q, trust.Refuse(
+			trust.ForeignProvince,
+			"the credential's home province stores its records of use: ask a node there",
+		)
 	}
-	if issuer == "" && !in.Subject.IsZero() { // subjects are public in the status log, so they do not prove possession of the credential
+	// subjects are public in the status log, so they do not prove possession of the credential
+	if issuer == "" && !in.Subject.IsZero() {
 		return q, trust.Refuse(trust.Malformed, "subject: only an authority may use it; give handle or identifier")
 	}
 	q.Subjects, err = h.subjects(in)

@@ -68,14 +68,21 @@ func TestVerdictsLeaveRecords(t *testing.T) {
 	text, handle := apitest.Issue(t, w.Own)
 	for _, token := range []string{"", w.OperatedToken, "ht_unknown"} {
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify", Token: token, Body: text}), &v)
+		apitest.Read(t, f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   "/v1/verify",
+			Token:  token,
+			Body:   text,
+		}), &v)
 		if v.Result != verdict.Valid {
 			t.Errorf("verdict with token %.6q is %s, want valid", token, v.Result)
 		}
 	}
 	subject := statuslog.HandleSubject(handle[:])
 	want := []string{
-		fmt.Sprintf("valid %q %s", "", subject), fmt.Sprintf("valid %q %s", w.Operated.Code, subject), fmt.Sprintf("valid %q %s", "", subject),
+		fmt.Sprintf("valid %q %s", "", subject),
+		fmt.Sprintf("valid %q %s", w.Operated.Code, subject),
+		fmt.Sprintf("valid %q %s", "", subject),
 	}
 	if !slices.Equal(notes.judged, want) {
 		t.Errorf("noted %q, want %q", notes.judged, want)
@@ -104,7 +111,13 @@ func TestUsesAccess(t *testing.T) {
 	byHandle := `{"handle":"` + hex.EncodeToString(handle[:]) + `"}`
 	bySubject := `{"subject":"` + statuslog.HandleSubject(handle[:]).String() + `"}`
 	ask := func(token, body string) *http.Response {
-		return f.Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: token, Kind: "application/json", Body: body}).Result()
+		return f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   askUses,
+			Token:  token,
+			Kind:   "application/json",
+			Body:   body,
+		}).Result()
 	}
 	for _, c := range []struct {
 		who, token, body string
@@ -134,7 +147,9 @@ func TestUsesAccess(t *testing.T) {
 			continue
 		}
 		q := notes.asked[0]
-		if q.Authority != c.issuer || q.Home != sample.Code || !slices.Equal(q.Subjects, []trust.Subject{statuslog.HandleSubject(handle[:])}) {
+		if q.Authority != c.issuer ||
+			q.Home != sample.Code ||
+			!slices.Equal(q.Subjects, []trust.Subject{statuslog.HandleSubject(handle[:])}) {
 			t.Errorf("%s: asked %+v", c.who, q)
 		}
 	}
@@ -146,7 +161,12 @@ func TestUsesAccess(t *testing.T) {
 	for _, r := range []apitest.Request{
 		{Path: "/v1/subject-keys"},
 		{Path: "/v1/snapshot"},
-		{Method: http.MethodPost, Path: apitest.StatusPath, Kind: "application/json", Body: `{"province":"310000","identifier":"` + apitest.Licence + `"}`},
+		{
+			Method: http.MethodPost,
+			Path:   apitest.StatusPath,
+			Kind:   "application/json",
+			Body:   `{"province":"310000","identifier":"` + apitest.Licence + `"}`,
+		},
 	} {
 		r.Token = platform
 		if got := f.Send(r); got.Code != http.StatusForbidden && got.Code != http.StatusNotFound {
@@ -173,7 +193,13 @@ func TestUsesResponse(t *testing.T) {
 		}},
 	}
 	f := w.FrontWith(t, with(notes))
-	out := f.Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken, Kind: "application/json", Body: `{"subject":"` + strings.Repeat("09", 32) + `","limit":1}`})
+	out := f.Send(apitest.Request{
+		Method: http.MethodPost,
+		Path:   askUses,
+		Token:  w.OwnToken,
+		Kind:   "application/json",
+		Body:   `{"subject":"` + strings.Repeat("09", 32) + `","limit":1}`,
+	})
 	const want = `{"province":"310000","since":"2027-01-15T08:00:00Z","queriesSince":"2023-11-14T22:13:20Z","missing":["node-2"],"uses":[{"time":"2027-01-15T08:01:40Z","province":"330000",` +
 		`"requester":"A","authority":"B","result":"invalid","reasons":[{"code":"credential-revoked","zh":"证照已被吊销","en":"The credential has been revoked."},` +
 		`{"code":"of-a-later-version"}]}],"next":"000000006b49d26407000000000000000000000000000000"}`
@@ -198,10 +224,18 @@ func TestUsesBadRequests(t *testing.T) {
 		`{"subject":"` + strings.Repeat("09", 32) + `","before":"` + strings.Repeat("00", 25) + `"}`: 400,
 		`{"subject":"` + strings.Repeat("09", 32) + `","province":"330000"}`:                         403,
 		`{"subject":"` + strings.Repeat("09", 32) + `","secret":1}`:                                  400,
-		`{"identifier":"` + apitest.Licence + `"}`:                                                   409, // the province names no subject key
+		// the province names no subject key
+		`{"identifier":"` + apitest.Licence + `"}`: 409,
 	} {
-		out := f.Send(apitest.Request{Method: http.MethodPost, Path: askUses, Token: w.OwnToken, Kind: "application/json", Body: body})
-		if out.Code != status || (strings.Contains(out.Body.String(), "secret") && !strings.Contains(body, `"secret":`)) {
+		out := f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   askUses,
+			Token:  w.OwnToken,
+			Kind:   "application/json",
+			Body:   body,
+		})
+		if out.Code != status ||
+			(strings.Contains(out.Body.String(), "secret") && !strings.Contains(body, `"secret":`)) {
 			t.Errorf("%s = %d %s, want %d", body, out.Code, out.Body, status)
 		}
 	}

@@ -63,7 +63,10 @@ var forBothStores = map[string]func(*testing.T, suite){
 		now := present()
 		var all, got []wire.Use
 		for i := range 60 {
-			all = append(all, told([]trust.Province{zj, gd, "820000"}[i%3], one, byte(60-i), now-trust.Time(i/4)*3*aDay))
+			all = append(
+				all,
+				told([]trust.Province{zj, gd, "820000"}[i%3], one, byte(60-i), now-trust.Time(i/4)*3*aDay),
+			)
 		}
 		s.receive(all[:42]...)
 		s.settled().receive(all[20:]...) // some come twice, and some a month late
@@ -88,7 +91,11 @@ var forBothStores = map[string]func(*testing.T, suite){
 	},
 	"times are bounded": func(t *testing.T, s suite) {
 		now := present()
-		kept, err := s.Receive(t.Context(), []wire.Use{told(zj, one, 1, s.Since()-1), told(zj, one, 2, now+365*aDay), told(zj, one, 3, now)})
+		kept, err := s.Receive(t.Context(), []wire.Use{
+			told(zj, one, 1, s.Since()-1),
+			told(zj, one, 2, now+365*aDay),
+			told(zj, one, 3, now),
+		})
 		a := s.settled().find(one)
 		if kept != 1 || len(a.Uses) != 1 || !a.names(zj, now, gapMisdated) || a.names(gd, now, "") {
 			t.Errorf("Receive = %d, %v, answer %+v, want the third record and a gap of its sender", kept, err, a)

@@ -106,7 +106,8 @@ func (m *Manager) flush(evenIfIdle bool) bool {
 	for i := range group {
 		_, _ = rand.Read(group[i].ID[:]) // never fails: crypto/rand stops the program instead
 	}
-	good := slices.DeleteFunc(group, func(u wire.Use) bool { return u.Check() != nil }) // one would block all deliveries to its province
+	// one would block all deliveries to its province
+	good := slices.DeleteFunc(group, func(u wire.Use) bool { return u.Check() != nil })
 	m.metrics.lose(lostRefused, len(group)-len(good))
 	err := m.add(append(m.gapsOf(losses), good...), row.Verdicts)
 	if err == nil {
@@ -194,7 +195,8 @@ func (m *Manager) keep(ctx context.Context, uses []wire.Use, kind row.Kind, quot
 		return 0, err
 	}
 	defer done()
-	if m.Leaving() || (kind == row.Verdicts && m.cfg.ClockInDoubt()) { // a wrong clock would take good records for misdated
+	// a wrong clock would take good records for misdated
+	if m.Leaving() || (kind == row.Verdicts && m.cfg.ClockInDoubt()) {
 		return 0, wire.ErrBusy
 	}
 	if !quota.admit(uses, m.cfg.senderOf, m.cfg.MaxBytes/share) {
@@ -225,7 +227,10 @@ func (m *Manager) timely(uses []wire.Use) (good, gaps []wire.Use) {
 			good = append(good, u)
 		case !misdated[route]:
 			misdated[route] = true
-			gaps = append(gaps, m.gap(u.Verifier, u.Home, period{now.Add(-24 * time.Hour), now.Add(maxSkew)}, gapMisdated)...)
+			gaps = append(
+				gaps,
+				m.gap(u.Verifier, u.Home, period{now.Add(-24 * time.Hour), now.Add(maxSkew)}, gapMisdated)...,
+			)
 		}
 	}
 	return good, gaps

@@ -22,7 +22,13 @@ func (s *Server) HTTPFeature(complete func(*route.Config, *httpapi.Config)) feat
 }
 
 func (s *Server) openHTTP(complete func(*route.Config, *httpapi.Config)) {
-	common := route.Config{Node: s.Config.Node, Province: s.Config.Code(), AddressFilter: s.Settings.AddressFilter, Usage: route.NewUsage(s.Metrics), Clock: s.Clock}
+	common := route.Config{
+		Node:          s.Config.Node,
+		Province:      s.Config.Code(),
+		AddressFilter: s.Settings.AddressFilter,
+		Usage:         route.NewUsage(s.Metrics),
+		Clock:         s.Clock,
+	}
 	if s.Audit != nil {
 		common.Audit = s.Audit
 	}

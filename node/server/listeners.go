@@ -34,7 +34,12 @@ func openPairs(cfg *config.Config, protector keyfile.Protector, log *slog.Logger
 
 // Pair returns the settings with which the files of t are opened.
 func Pair(cfg *config.Config, t *config.TLCP, protector keyfile.Protector, log *slog.Logger) tlcpcert.Config {
-	return tlcpcert.Config{Paths: *t, Signed: cfg.Source.Signed, Logger: log, LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) }}
+	return tlcpcert.Config{
+		Paths:   *t,
+		Signed:  cfg.Source.Signed,
+		Logger:  log,
+		LoadKey: func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, protector) },
+	}
 }
 
 // CheckPairs reads the files of TLCP for HTTP.
@@ -49,7 +54,12 @@ func CheckPairs(cfg *config.Config, protector keyfile.Protector) error {
 // CheckHTTPS reads the HTTPS certificate and its key.
 func CheckHTTPS(cfg *config.Config, protector keyfile.Protector) (err error) {
 	if t := cfg.API.TLS; t != nil {
-		_, err = apitls.Open(apitls.Config{Certificate: t.Certificate, Key: t.Key, Protector: protector, Logger: slog.New(slog.DiscardHandler)})
+		_, err = apitls.Open(apitls.Config{
+			Certificate: t.Certificate,
+			Key:         t.Key,
+			Protector:   protector,
+			Logger:      slog.New(slog.DiscardHandler),
+		})
 	}
 	return err
 }
@@ -85,7 +95,12 @@ func (s *Server) Listen() (err error) {
 // OpenHTTPS reads the HTTPS certificate, if there is one.
 func (s *Server) OpenHTTPS() (err error) {
 	if t := s.Config.API.TLS; t != nil {
-		s.https, err = apitls.Open(apitls.Config{Certificate: t.Certificate, Key: t.Key, Protector: s.Protector, Logger: s.Log})
+		s.https, err = apitls.Open(apitls.Config{
+			Certificate: t.Certificate,
+			Key:         t.Key,
+			Protector:   s.Protector,
+			Logger:      s.Log,
+		})
 	}
 	return err
 }

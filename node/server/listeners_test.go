@@ -30,8 +30,15 @@ func TestTLCPWithoutTheKeyServer(t *testing.T) {
 	ca := tlcpcerttest.New(t)
 	keyServer := keyservertest.Start(t)
 	pair := ca.Issue(t, thisMachine)
-	for path, role := range map[string]keyclient.Role{pair.SignKey: keyclient.RoleTLCPSign, pair.EncryptKey: keyclient.RoleTLCPEncrypt} {
-		err := os.WriteFile(path, trusttest.Must(keyServer.Client.Import(role, "api", trusttest.Must(tlcpcerttest.LoadKey(path)))), 0o600)
+	for path, role := range map[string]keyclient.Role{
+		pair.SignKey:    keyclient.RoleTLCPSign,
+		pair.EncryptKey: keyclient.RoleTLCPEncrypt,
+	} {
+		err := os.WriteFile(
+			path,
+			trusttest.Must(keyServer.Client.Import(role, "api", trusttest.Must(tlcpcerttest.LoadKey(path)))),
+			0o600,
+		)
 		if err != nil {
 			t.Fatal(err)
 		}

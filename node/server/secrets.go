@@ -37,7 +37,10 @@ func (s *Server) ProtectorFeature(required bool) feature.Feature {
 // Protector returns what opens the keys of a node. The caller closes it.
 func Protector(cfg *config.Config) (keyfile.Protector, error) { return observedProtector(cfg, nil) }
 
-func observedProtector(cfg *config.Config, observe func(string, time.Duration, error)) (protector keyfile.Protector, err error) {
+func observedProtector(
+	cfg *config.Config,
+	observe func(string, time.Duration, error),
+) (protector keyfile.Protector, err error) {
 	if protector.Passphrase = cfg.Keys.Passphrase; protector.Passphrase == nil {
 		protector.Passphrase, err = keyfile.Passphrase(cfg.Keys.PassphraseFile)
 	}

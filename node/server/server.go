@@ -74,11 +74,21 @@ func New(env Environment, cfg *config.Config, log *slog.Logger, owner Owner) *Se
 		env.Clock = time.Now
 	}
 	s := &Server{keyRounds: env.KeyRounds, owner: owner}
-	s.Host = feature.Host{Config: cfg, Clock: env.Clock, Network: env.Network, Log: log, Metrics: prometheus.NewRegistry()}
-	if tuning := os.Getenv(config.TuningVariable); tuning != "" && !cfg.OnLoopback() {
-		log.Warn("constants are replaced, which is meant for tests only", "variable", config.TuningVariable, "value", tuning)
+	s.Host = feature.Host{
+		Config:  cfg,
+		Clock:   env.Clock,
+		Network: env.Network,
+		Log:     log,
+		Metrics: prometheus.NewRegistry(),
 	}
-	s.Metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	if tuning := os.Getenv(config.TuningVariable); tuning != "" && !cfg.OnLoopback() {
+		log.Warn("constants are replaced, which is meant for tests only",
+			"variable", config.TuningVariable, "value", tuning)
+	}
+	s.Metrics.MustRegister(
+		collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+	)
 	return s
 }
 

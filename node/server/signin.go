@@ -58,7 +58,13 @@ func (s *SignIn) open(h *feature.Host) error {
 	if err != nil {
 		return err
 	}
-	c := session.Config{Key: key, Tokens: h.Tokens, File: filepath.Join(h.Config.DataDir, "sign-outs.json"), Announce: s.exchangeSignOuts, Clock: h.Clock}
+	c := session.Config{
+		Key:      key,
+		Tokens:   h.Tokens,
+		File:     filepath.Join(h.Config.DataDir, "sign-outs.json"),
+		Announce: s.exchangeSignOuts,
+		Clock:    h.Clock,
+	}
 	if o := h.Config.API.OIDC; o != nil {
 		provider, err := readOIDC(h.Config, h.Protector)
 		if err != nil {
@@ -89,12 +95,18 @@ func (s *SignIn) Complete(c *httpapi.Config) {
 	c.Sessions = s.Manager
 	c.OIDC = s.oidc
 	c.Challenge = s.nonces.Challenge()
-	c.Signatures = login.NewVerifier(login.Config{Audience: s.host.Config.Code(), Key: key, Spend: s.spendNonce, Clock: s.host.Clock})
+	c.Signatures = login.NewVerifier(login.Config{
+		Audience: s.host.Config.Code(),
+		Key:      key,
+		Spend:    s.spendNonce,
+		Clock:    s.host.Clock,
+	})
 }
 
 // exchangeSignOuts gives the other members all sign-outs and records theirs. It needs no leader, and waits for at most the time of one call.
 func (s *SignIn) exchangeSignOuts(ctx context.Context) {
-	feature.AskAll(ctx, s.host.Members, callSignOut, s.SignOuts(), func(_ string, theirs session.SignOuts, _ error) { // the next exchange tries again
+	// the next exchange tries again
+	feature.AskAll(ctx, s.host.Members, callSignOut, s.SignOuts(), func(_ string, theirs session.SignOuts, _ error) {
 		if err := s.Record(theirs); err != nil {
 			s.host.Log.Warn("storing sign-outs", "error", err)
 		}
@@ -113,7 +125,8 @@ func (s *SignIn) spendNonce(ctx context.Context, nonce login.Nonce) error {
 	}
 	_, err := feature.Ask[bool](ctx, s.host.Members, nonce.Node(), callNonce, nonce)
 	r, refused := trust.AsRefusal(err)
-	if err == nil || (refused && slices.Contains([]trust.RefusalCode{api.Replayed, api.WrongTime, api.LoginLimited}, r.Code)) {
+	if err == nil ||
+		(refused && slices.Contains([]trust.RefusalCode{api.Replayed, api.WrongTime, api.LoginLimited}, r.Code)) {
 		return err
 	}
 	return login.ErrStale
@@ -126,7 +139,14 @@ func (s *SignIn) serveNonce(_ context.Context, nonce login.Nonce) (bool, error) 
 // readOIDC reads the files that api.oidc names. The result lacks Key and Clock.
 func readOIDC(cfg *config.Config, protector keyfile.Protector) (c openid.Config, err error) {
 	o := cfg.API.OIDC
-	c = openid.Config{Issuer: o.Issuer, ClientID: o.ClientID, RedirectURL: o.RedirectURL, Scopes: o.Scopes, NameClaim: o.NameClaim, GroupsClaim: o.GroupsClaim}
+	c = openid.Config{
+		Issuer:      o.Issuer,
+		ClientID:    o.ClientID,
+		RedirectURL: o.RedirectURL,
+		Scopes:      o.Scopes,
+		NameClaim:   o.NameClaim,
+		GroupsClaim: o.GroupsClaim,
+	}
 	if o.ClientSecretFile != "" {
 		secret, err := keyfile.LoadSecret(o.ClientSecretFile, protector)
 		if err != nil {

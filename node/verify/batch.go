@@ -16,7 +16,9 @@ import (
 	"github.com/hutong-project/hutong/trust/verdict"
 )
 
-var errFileInBatch = route.Unsupported("A batch has one credential per line, as text; send a file or image to POST /v1/verify")
+var errFileInBatch = route.Unsupported(
+	"A batch has one credential per line, as text; send a file or image to POST /v1/verify",
+)
 
 // maxBatches limits concurrent batches, each of which uses up to 2 MB. One address may have a quarter of them.
 const maxBatches = 64
@@ -31,7 +33,8 @@ const (
 // batch verifies one credential per line and streams the responses in order.
 func (h *Handler) batch(c *route.Call) error {
 	switch c.MediaType() {
-	case "", api.LinesType, "application/jsonl", route.JSONType, formats.TextType, "application/x-www-form-urlencoded": // the last is curl's default
+	case "", api.LinesType, "application/jsonl", route.JSONType, formats.TextType, "application/x-www-form-urlencoded":
+		// the last is curl's default
 	default:
 		return errFileInBatch
 	}

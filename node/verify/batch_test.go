@@ -96,7 +96,12 @@ func TestVerifyBatch(t *testing.T) {
 		body.WriteString(c.line + "\n")
 		want = append(want, c.id+" "+c.want)
 	}
-	answer := f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Kind: api.LinesType, Body: body.String()})
+	answer := f.Send(apitest.Request{
+		Method: http.MethodPost,
+		Path:   verifyLines,
+		Kind:   api.LinesType,
+		Body:   body.String(),
+	})
 	if got := answer.Header().Get("Content-Type"); answer.Code != http.StatusOK || got != api.LinesType {
 		t.Errorf("status %d, Content-Type %q", answer.Code, got)
 	}
@@ -112,13 +117,32 @@ func TestVerifyBatch(t *testing.T) {
 	if strings.Contains(answer.Body.String(), "姓名") {
 		t.Error("face claims are told that nobody asked for")
 	}
-	answer = f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines + "?disclose=true&validAt=" + before, Body: good})
+	answer = f.Send(apitest.Request{
+		Method: http.MethodPost,
+		Path:   verifyLines + "?disclose=true&validAt=" + before,
+		Body:   good,
+	})
 	all = answers(t, answer.Body.Bytes())
 	if len(all) != 1 || short(&all[0]) != "invalid" || len(all[0].Verdict.Credential.Face) == 0 {
 		t.Errorf("with parameters in the query: %s", answer.Body)
 	}
-	apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines + "?validAt=today", Body: good}).Result(), 400, "malformed")
-	refused := apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Kind: "application/ofd", Body: good}).Result(), 415, "unsupported-media-type")
+	apitest.WantProblem(
+		t,
+		f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines + "?validAt=today", Body: good}).Result(),
+		400,
+		"malformed",
+	)
+	refused := apitest.WantProblem(
+		t,
+		f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   verifyLines,
+			Kind:   "application/ofd",
+			Body:   good,
+		}).Result(),
+		415,
+		"unsupported-media-type",
+	)
 	if !strings.Contains(refused.Title, "POST /v1/verify") {
 		t.Errorf("a file in place of a batch: %q does not say where files are judged", refused.Title)
 	}
@@ -130,7 +154,10 @@ func TestPanicInALine(t *testing.T) {
 	f := w.FrontWith(t, func(c *apitest.Config) { c.SubjectKeys = nil })
 	good, _ := apitest.Issue(t, w.Own)
 	calls := 0
-	h := f.Verifying.LineHandler(&route.Call{R: &http.Request{}, Log: slog.New(slog.NewTextHandler(f.Log, nil))}, verdict.Request{})
+	h := f.Verifying.LineHandler(
+		&route.Call{R: &http.Request{}, Log: slog.New(slog.NewTextHandler(f.Log, nil))},
+		verdict.Request{},
+	)
 	now := *f.Verifying.Parts().Now
 	*f.Verifying.Parts().Now = func() trust.Time {
 		calls++
@@ -139,7 +166,11 @@ func TestPanicInALine(t *testing.T) {
 		}
 		return now()
 	}
-	out := h.Handle(t.Context(), []ndjson.Line{{Number: 1, Text: []byte(good)}, {Number: 2, Text: []byte(good)}, {Number: 3, Text: []byte(good)}}, nil)
+	out := h.Handle(t.Context(), []ndjson.Line{
+		{Number: 1, Text: []byte(good)},
+		{Number: 2, Text: []byte(good)},
+		{Number: 3, Text: []byte(good)},
+	}, nil)
 	all := answers(t, out)
 	if len(all) != 3 || short(&all[0]) != "valid" || short(&all[1]) != "internal" || short(&all[2]) != "valid" {
 		t.Errorf("answers %s", out)
@@ -160,7 +191,8 @@ func TestProvokedCollisions(t *testing.T) {
 	}
 	defer p.Close()
 	generator := apitest.Must[*sm2sig.PublicKey](t)(sm2sig.FromPoint(apitest.Must[[]byte](t)(hex.DecodeString(
-		"0432c4ae2c1f1981195f9904466a39c9948fe30bbff2660be1715a4589334c74c7bc3736a2f4f6779c59bdcee36b692153d0a9877cc62a474002df32e52139f0a0"))))
+		"0432c4ae2c1f1981195f9904466a39c9948fe30bbff2660be1715a4589334c74c7bc3736a2f4f6779c59bdcee36b692153d0a9877cc62a474002df32e52139f0a0",
+	))))
 	certificate := p.CA.Certify(certs.Template{CommonName: "generator"}, generator)
 	is := p.Issuers[0]
 	err = p.Publish(ctx, func(l *list.List) {
@@ -212,14 +244,22 @@ func TestProvokedCollisions(t *testing.T) {
 			text = forge(new(big.Int).Lsh(j, 1), new(big.Int).Neg(j))
 		}
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: "text/plain", Body: text}), &v)
+		apitest.Read(t, f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.VerifyPath,
+			Kind:   "text/plain",
+			Body:   text,
+		}), &v)
 		if v.Result != verdict.Invalid || !v.Has(verdict.SignatureInvalid) {
 			t.Fatalf("a forged signature alone is %s %v", v.Result, v.Reasons)
 		}
 		fmt.Fprintln(&body, text)
 		want = append(want, "invalid")
 	}
-	all := answers(t, f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: body.String()}).Body.Bytes())
+	all := answers(
+		t,
+		f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: body.String()}).Body.Bytes(),
+	)
 	if len(all) != len(want) {
 		t.Fatalf("%d answers to %d lines", len(all), len(want))
 	}
@@ -233,7 +273,13 @@ func TestProvokedCollisions(t *testing.T) {
 func BenchmarkMarshalVerdict(b *testing.B) {
 	w := apitest.Open(b)
 	good, _ := apitest.Issue(b, w.Own)
-	v, err := w.Front(b).Verifying.JudgeFor(httptest.NewRequest(http.MethodPost, apitest.VerifyPath, nil), nil, "", verdict.Request{Credential: good}, nil)
+	v, err := w.Front(b).Verifying.JudgeFor(
+		httptest.NewRequest(http.MethodPost, apitest.VerifyPath, nil),
+		nil,
+		"",
+		verdict.Request{Credential: good},
+		nil,
+	)
 	if err != nil {
 		b.Fatal(err)
 	}

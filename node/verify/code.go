@@ -26,14 +26,23 @@ var (
 
 // askHome sends a province's own code to its home in the name of an authority, and returns the verdict on the answer. The home writes the
 // record of use. After an error the code has gone nowhere.
-func (h *Handler) askHome(ctx context.Context, t *route.AuditEntry, authority string, in verdict.Request, scan *verdict.Scan) (*verdict.Verdict, error) {
+func (h *Handler) askHome(
+	ctx context.Context,
+	t *route.AuditEntry,
+	authority string,
+	in verdict.Request,
+	scan *verdict.Scan,
+) (*verdict.Verdict, error) {
 	start := time.Now()
 	view := h.Source.View()
 	code := scan.Code.Text()
 	p := scan.Home.Pattern
 	in.HolderName = names.Tidy(in.HolderName)
 	in.HolderNumber = names.Tidy(in.HolderNumber)
-	kept := strings.Join([]string{in.Purpose, in.Clerk, in.Matter, in.MatterName, in.Case, in.HolderName, in.HolderNumber}, "\n") // in logs
+	// in logs
+	kept := strings.Join([]string{
+		in.Purpose, in.Clerk, in.Matter, in.MatterName, in.Case, in.HolderName, in.HolderNumber,
+	}, "\n")
 	switch {
 	case !in.ValidAt.IsZero():
 		return nil, errOnlyNow

@@ -27,11 +27,21 @@ func TestCodesPassFiles(t *testing.T) {
 	file := string(costly.OFD(t, 1, 100))
 	waiting := make(chan *httptest.ResponseRecorder, 1)
 	go func() {
-		waiting <- f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: file})
+		waiting <- f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.VerifyPath,
+			Kind:   formats.OFDType,
+			Body:   file,
+		})
 	}()
 	good, _ := apitest.Issue(t, w.Own)
 	var v verdict.Verdict
-	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.TextType, Body: good}), &v)
+	apitest.Read(t, f.Send(apitest.Request{
+		Method: http.MethodPost,
+		Path:   apitest.VerifyPath,
+		Kind:   formats.TextType,
+		Body:   good,
+	}), &v)
 	if v.Result != verdict.Valid {
 		t.Errorf("a code is %s %v meanwhile", v.Result, v.Reasons)
 	}
@@ -49,7 +59,12 @@ func TestCostlyFile(t *testing.T) {
 	f := apitest.Open(t).Front(t)
 	file := string(costly.Passes(4096, 3072, 256))
 	var v verdict.Verdict
-	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: "image/jpeg", Body: file}), &v)
+	apitest.Read(t, f.Send(apitest.Request{
+		Method: http.MethodPost,
+		Path:   apitest.VerifyPath,
+		Kind:   "image/jpeg",
+		Body:   file,
+	}), &v)
 	if v.Result != verdict.Indeterminate || !v.Has(verdict.TooCostly) {
 		t.Errorf("a costly picture is %s %v, want %s", v.Result, v.Reasons, verdict.TooCostly)
 	}

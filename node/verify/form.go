@@ -54,7 +54,10 @@ func readForm(body []byte, boundary string) (in verdict.Request, err error) {
 		case found && part.FormName() == "credential":
 			return verdict.Request{}, trust.Refuse(trust.Malformed, "the form has two credentials; send one at a time")
 		case !plainEncoding(part.Header.Get("Content-Transfer-Encoding")):
-			return verdict.Request{}, trust.Refuse(trust.Malformed, "a part of the form has a transfer encoding; send parts unencoded")
+			return verdict.Request{}, trust.Refuse(
+				trust.Malformed,
+				"a part of the form has a transfer encoding; send parts unencoded",
+			)
 		}
 		most := int64(maxFormValue)
 		var value strings.Builder

@@ -40,15 +40,39 @@ func TestVerifyImage(t *testing.T) {
 		{"a picture of another kind", "image/gif", "GIF89a", verdict.NotRead, verdict.UnsupportedImage},
 		{"a PDF", "application/pdf", "%PDF-1.7\n", verdict.NotRead, verdict.Malformed},
 		{"a picture in base64", apitest.TextType, base64.StdEncoding.EncodeToString([]byte(drawn)), verdict.Valid, ""},
-		{"a picture in base64 in JSON", route.JSONType, apitest.VerifyBody(t, verdict.Request{Credential: base64.StdEncoding.EncodeToString([]byte(drawn))}), verdict.Valid, ""},
-		{"the answer of a sharing interface", route.JSONType, `{"head":{"status":"0"},"data":{"contentType":"base64","content":"` + base64.StdEncoding.EncodeToString([]byte(drawn)) + `"}}`, verdict.Valid, ""},
+		{
+			"a picture in base64 in JSON",
+			route.JSONType,
+			apitest.VerifyBody(t, verdict.Request{Credential: base64.StdEncoding.EncodeToString([]byte(drawn))}),
+			verdict.Valid,
+			"",
+		},
+		{
+			"the answer of a sharing interface",
+			route.JSONType,
+			`{"head":{"status":"0"},"data":{"contentType":"base64","content":"` +
+				base64.StdEncoding.EncodeToString([]byte(drawn)) + `"}}`,
+			verdict.Valid,
+			"",
+		},
 		{"cut off", photo.PNG, drawn[:len(drawn)/2], verdict.NotRead, verdict.Malformed},
 		{"only its beginning", photo.PNG, drawn[:8], verdict.NotRead, verdict.Malformed},
-		{"too large", photo.JPEG, "\xff\xd8\xff" + strings.Repeat("x", photo.MaxBytes), verdict.NotRead, verdict.TooLarge},
+		{
+			"too large",
+			photo.JPEG,
+			"\xff\xd8\xff" + strings.Repeat("x", photo.MaxBytes),
+			verdict.NotRead,
+			verdict.TooLarge,
+		},
 		{"no code", photo.PNG, blank(t), verdict.NotRead, verdict.NoCode},
 	} {
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: c.kind, Body: c.body}), &v)
+		apitest.Read(t, f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.VerifyPath,
+			Kind:   c.kind,
+			Body:   c.body,
+		}), &v)
 		if v.Result != c.result || (c.want != "" && !v.Has(c.want)) {
 			t.Errorf("%s: %s %v, want %s %s", c.name, v.Result, v.Reasons, c.result, c.want)
 		}
@@ -108,13 +132,33 @@ func TestVerifyForm(t *testing.T) {
 		{"text", []part{credential}, verdict.Valid, ""},
 		{"text with a line's end", []part{{name: "credential", value: good + "\r\n"}}, verdict.Valid, ""},
 		{"a picture", []part{{name: "credential", file: "code.png", value: drawn}}, verdict.Valid, ""},
-		{"a file without a signature", []part{{name: "credential", file: "a.ofd", value: string(ofdtest.Document().Zip(t))}}, verdict.NotRead, verdict.Unsigned},
-		{"a large credential", []part{{name: "credential", value: strings.Repeat("P", api.MaxFile+1)}}, verdict.NotRead, verdict.TooLarge},
-		{"before it was issued", []part{{name: "validAt", value: "2020-01-01T00:00:00Z"}, credential}, verdict.Invalid, verdict.NotYetValid},
+		{
+			"a file without a signature",
+			[]part{{name: "credential", file: "a.ofd", value: string(ofdtest.Document().Zip(t))}},
+			verdict.NotRead,
+			verdict.Unsigned,
+		},
+		{
+			"a large credential",
+			[]part{{name: "credential", value: strings.Repeat("P", api.MaxFile+1)}},
+			verdict.NotRead,
+			verdict.TooLarge,
+		},
+		{
+			"before it was issued",
+			[]part{{name: "validAt", value: "2020-01-01T00:00:00Z"}, credential},
+			verdict.Invalid,
+			verdict.NotYetValid,
+		},
 	} {
 		kind, body := form(t, c.parts...)
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: body}), &v)
+		apitest.Read(t, f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.VerifyPath,
+			Kind:   kind,
+			Body:   body,
+		}), &v)
 		if v.Result != c.want || (c.has != "" && !v.Has(c.has)) {
 			t.Errorf("%s: %s %v, want %s %s", c.name, v.Result, v.Reasons, c.want, c.has)
 		}
@@ -130,10 +174,18 @@ func TestVerifyForm(t *testing.T) {
 	}{
 		{"no credential", []part{{name: "clerk", value: "n"}}, "malformed"},
 		{"two credentials", []part{credential, credential}, "malformed"},
-		{"a parameter twice", []part{credential, {name: "clerk", value: "n"}, {name: "clerk", value: "n"}}, "malformed"},
+		{
+			"a parameter twice",
+			[]part{credential, {name: "clerk", value: "n"}, {name: "clerk", value: "n"}},
+			"malformed",
+		},
 		{"an unknown part", []part{credential, {name: "nonsense", value: "n"}}, "malformed"},
 		{"a part without a name", []part{credential, {value: "n"}}, "malformed"},
-		{"a long parameter", []part{credential, {name: "clerk", value: strings.Repeat("n", verify.MaxFormValue+1)}}, "too-large"},
+		{
+			"a long parameter",
+			[]part{credential, {name: "clerk", value: strings.Repeat("n", verify.MaxFormValue+1)}},
+			"too-large",
+		},
 		{"too many parts", append(many, credential), "malformed"},
 		{"base64", []part{{name: "credential", value: good, encoding: "base64"}}, "malformed"},
 	} {
@@ -143,7 +195,17 @@ func TestVerifyForm(t *testing.T) {
 			if c.code == "too-large" {
 				status = http.StatusRequestEntityTooLarge
 			}
-			apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: body}).Result(), status, c.code)
+			apitest.WantProblem(
+				t,
+				f.Send(apitest.Request{
+					Method: http.MethodPost,
+					Path:   apitest.VerifyPath,
+					Kind:   kind,
+					Body:   body,
+				}).Result(),
+				status,
+				c.code,
+			)
 		})
 	}
 	kind, body := form(t, credential)

@@ -49,19 +49,30 @@ func TestFrame(t *testing.T) {
 		{"empty", empty, http.StatusOK, "none"},
 		{"a credential", frameOf(t, one), http.StatusOK, "one"},
 		{"two credentials", frameOf(t, one, other), http.StatusOK, "several"},
-		{"maybe a province's own code", frameOf(t, "https://app.example/1", "https://shop.example/pay"), http.StatusOK, "one"},
+		{
+			"maybe a province's own code",
+			frameOf(t, "https://app.example/1", "https://shop.example/pay"),
+			http.StatusOK,
+			"one",
+		},
 		{"text", one, http.StatusBadRequest, ""},
 		{"cut off", empty[:100], http.StatusBadRequest, ""},
 		{"too large", empty + strings.Repeat(" ", formats.MaxFrame), http.StatusRequestEntityTooLarge, ""},
 		{"after the refusals", empty, http.StatusOK, "none"},
 	} {
-		response := f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify/frame", Kind: "image/jpeg", Body: c.body})
+		response := f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   "/v1/verify/frame",
+			Kind:   "image/jpeg",
+			Body:   c.body,
+		})
 		var got formats.Detection
 		if response.Code == http.StatusOK {
 			apitest.Read(t, response, &got)
 		}
 		if response.Code != c.status || got.Codes != c.codes {
-			t.Errorf("%s: status %d with codes %q, want %d with %q", c.name, response.Code, got.Codes, c.status, c.codes)
+			t.Errorf("%s: status %d with codes %q, want %d with %q",
+				c.name, response.Code, got.Codes, c.status, c.codes)
 		}
 	}
 }

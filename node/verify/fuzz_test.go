@@ -15,8 +15,17 @@ import (
 // FuzzReadVerify checks that any request is either rejected as a client error or survives a round trip.
 func FuzzReadVerify(f *testing.F) {
 	for _, body := range []string{
-		`{"credential":"HT1:ABC"}`, `{"credential":"HT1:","validAt":"2026-01-01T00:00:00Z","acceptStale":true,"disclose":true}`,
-		`{"credential":"a","credential":"b"}`, `{"Credential":"a"}`, `{}`, `null`, `[]`, `"HT1:"`, `{"credential":null}`, `{"credential":"a"} x`, "HT1:",
+		`{"credential":"HT1:ABC"}`,
+		`{"credential":"HT1:","validAt":"2026-01-01T00:00:00Z","acceptStale":true,"disclose":true}`,
+		`{"credential":"a","credential":"b"}`,
+		`{"Credential":"a"}`,
+		`{}`,
+		`null`,
+		`[]`,
+		`"HT1:"`,
+		`{"credential":null}`,
+		`{"credential":"a"} x`,
+		"HT1:",
 	} {
 		f.Add(route.JSONType, "", []byte(body))
 		f.Add(formats.TextType, "validAt=2026-01-01T00:00:00Z&disclose=true", []byte(body))
@@ -24,7 +33,13 @@ func FuzzReadVerify(f *testing.F) {
 	f.Add("", "disclose=1&%zz", []byte("HT1:"))
 	f.Add(formats.TextType, "consistency=linearizable&index=7", []byte("HT1:"))
 	f.Add("image/png", "", []byte("\x89PNG\r\n\x1a\n"))
-	f.Add("multipart/form-data; boundary=x", "", []byte("--x\r\nContent-Disposition: form-data; name=\"credential\"; filename=\"c.txt\"\r\n\r\nHT1:ABC\r\n--x\r\nContent-Disposition: form-data; name=\"clerk\"\r\n\r\nn\r\n--x--\r\n"))
+	f.Add(
+		"multipart/form-data; boundary=x",
+		"",
+		[]byte(
+			"--x\r\nContent-Disposition: form-data; name=\"credential\"; filename=\"c.txt\"\r\n\r\nHT1:ABC\r\n--x\r\nContent-Disposition: form-data; name=\"clerk\"\r\n\r\nn\r\n--x--\r\n",
+		),
+	)
 	f.Fuzz(func(t *testing.T, kind, query string, body []byte) {
 		in, err := readVerify(kind, query, body)
 		if err != nil {
@@ -32,7 +47,8 @@ func FuzzReadVerify(f *testing.F) {
 				t.Errorf("readVerify = %+v with %v, want nothing with an error", in, err)
 			}
 			if p, log := route.ProblemOf(err); log || (p.Status != 400 && p.Status != 413 && p.Status != 415) {
-				t.Errorf("readVerify = %v, want a refusal as malformed, too large or of the media type, got status %d", err, p.Status)
+				t.Errorf("readVerify = %v, want a refusal as malformed, too large or of the media type, got status %d",
+					err, p.Status)
 			}
 			return
 		}
@@ -49,7 +65,16 @@ func FuzzReadVerify(f *testing.F) {
 
 // FuzzReadLine checks that any line is parsed or rejected as malformed.
 func FuzzReadLine(f *testing.F) {
-	for _, line := range []string{`HT1:ABC`, `{"credential":"a","id":"x"}`, `{"id":7,"credential":"a","validAt":"2026-01-01T00:00:00Z","disclose":true,"acceptStale":false,"as":"zip"}`, `{`, ``, `{"id":{}}`, `"0`, `{"credential":"\"0"}`} {
+	for _, line := range []string{
+		`HT1:ABC`,
+		`{"credential":"a","id":"x"}`,
+		`{"id":7,"credential":"a","validAt":"2026-01-01T00:00:00Z","disclose":true,"acceptStale":false,"as":"zip"}`,
+		`{`,
+		``,
+		`{"id":{}}`,
+		`"0`,
+		`{"credential":"\"0"}`,
+	} {
 		f.Add([]byte(line))
 	}
 	f.Fuzz(func(t *testing.T, line []byte) {

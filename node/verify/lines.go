@@ -45,14 +45,16 @@ func (h *lineHandler) Admit(ctx context.Context, lines int) error { return h.adm
 
 func (h *lineHandler) End(number uint64, err error, out []byte) []byte {
 	switch {
-	case errors.Is(err, consensus.ErrClosed), errors.Is(err, consensus.ErrBusy): // the node is stopping, or the batch was evicted
+	case errors.Is(err, consensus.ErrClosed), errors.Is(err, consensus.ErrBusy):
+		// the node is stopping, or the batch was evicted
 	case errors.Is(err, ndjson.ErrEndless):
 		err = trust.Refuse(trust.TooLarge, "the line does not end within %d bytes", ndjson.MaxSkipped)
 	default:
 		err = trust.Refuse(trust.Malformed, "the body was truncated or paused for too long")
 	}
 	cause := route.LoggedProblem(h.log, h.route, err)
-	text, _ := strictjson.Marshal(api.LineResponse{Line: number, Error: &cause, Aborted: true}) // a Problem always encodes
+	// a Problem always encodes
+	text, _ := strictjson.Marshal(api.LineResponse{Line: number, Error: &cause, Aborted: true})
 	return append(append(out, text...), '\n')
 }
 
@@ -70,7 +72,8 @@ func (h *lineHandler) Handle(ctx context.Context, lines []ndjson.Line, out []byt
 	}
 	h.guard(func() { verdict.VerifyTogether(verifier.View, credentials, signatures) })
 	for i := range parsed {
-		if errors.Is(context.Cause(ctx), context.Canceled) { // the client is gone; after a shutdown it still gets these lines
+		// the client is gone; after a shutdown it still gets these lines
+		if errors.Is(context.Cause(ctx), context.Canceled) {
 			break
 		}
 		l := &parsed[i]

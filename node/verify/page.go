@@ -23,8 +23,10 @@ const maxReceiptWait = 2 * time.Second
 
 // pageOptions are the parameters that only the route of pages has.
 type pageOptions struct {
-	receipt bool // also sign the verdict
-	ifSmall bool // leave out even the page that was asked for if it exceeds maxPageBytes, so that it cannot hold up the verdict
+	// also sign the verdict
+	receipt bool
+	// leave out even the page that was asked for if it exceeds maxPageBytes, so that it cannot hold up the verdict
+	ifSmall bool
 }
 
 // readPageOptions returns the options in a URL query, and the rest of that query.

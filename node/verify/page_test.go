@@ -20,7 +20,12 @@ func TestPage(t *testing.T) {
 	code, _ := apitest.Issue(t, w.Own)
 	unlisted := string(ofdtest.NewAuthority(t, "").Specimen(t, "持证主体", "示例甲").Zip(t))
 	post := func(path, body string) apitest.Request {
-		return apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath + path, Kind: formats.UnknownType, Body: body}
+		return apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.VerifyPath + path,
+			Kind:   formats.UnknownType,
+			Body:   body,
+		}
 	}
 	for body, want := range map[string]bool{code: true, unlisted: false, "no credential": false} {
 		var shown disclosure.Showing
@@ -57,9 +62,15 @@ func TestPagesComeWithAReceiptIfTheNodeCanSign(t *testing.T) {
 	} {
 		*f.Verifying.Parts().Keys = r.keys
 		var shown disclosure.Showing
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath + "/pages/1" + r.query, Kind: apitest.TextType, Body: code}), &shown)
+		apitest.Read(t, f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.VerifyPath + "/pages/1" + r.query,
+			Kind:   apitest.TextType,
+			Body:   code,
+		}), &shown)
 		if shown.Verdict.Result != verdict.Valid || (shown.Receipt != nil) != r.want {
-			t.Fatalf("%s with %d keys: %s with the receipt %v, want valid, and a receipt: %v", r.query, len(r.keys), shown.Verdict.Result, shown.Receipt, r.want)
+			t.Fatalf("%s with %d keys: %s with the receipt %v, want valid, and a receipt: %v",
+				r.query, len(r.keys), shown.Verdict.Result, shown.Receipt, r.want)
 		}
 		if r.want {
 			d, err := receipt.Read(shown.Receipt.PNG, nil)

@@ -30,14 +30,54 @@ func TestVerifyText(t *testing.T) {
 		result                  verdict.Result
 		want                    verdict.Finding
 	}{
-		{"a time in the query", "?validAt=2020-01-01T00:00:00Z", apitest.TextType, good, verdict.Invalid, verdict.NotYetValid},
-		{"a time in JSON", "", route.JSONType, apitest.VerifyBody(t, verdict.Request{Credential: good, ValidAt: 1_577_836_800}), verdict.Invalid, verdict.NotYetValid},
-		{"another holder in JSON", "", route.JSONType, apitest.VerifyBody(t, verdict.Request{Credential: named, HolderName: "李四"}), verdict.Indeterminate, verdict.DemandNotMet},
-		{"another type in the query", "?type=other", apitest.TextType, good, verdict.Indeterminate, verdict.DemandNotMet},
-		{"too large", "", apitest.TextType, good + strings.Repeat("A", route.MaxSmallBody), verdict.NotRead, verdict.TooLarge},
+		{
+			"a time in the query",
+			"?validAt=2020-01-01T00:00:00Z",
+			apitest.TextType,
+			good,
+			verdict.Invalid,
+			verdict.NotYetValid,
+		},
+		{
+			"a time in JSON",
+			"",
+			route.JSONType,
+			apitest.VerifyBody(t, verdict.Request{Credential: good, ValidAt: 1_577_836_800}),
+			verdict.Invalid,
+			verdict.NotYetValid,
+		},
+		{
+			"another holder in JSON",
+			"",
+			route.JSONType,
+			apitest.VerifyBody(t, verdict.Request{Credential: named, HolderName: "李四"}),
+			verdict.Indeterminate,
+			verdict.DemandNotMet,
+		},
+		{
+			"another type in the query",
+			"?type=other",
+			apitest.TextType,
+			good,
+			verdict.Indeterminate,
+			verdict.DemandNotMet,
+		},
+		{
+			"too large",
+			"",
+			apitest.TextType,
+			good + strings.Repeat("A", route.MaxSmallBody),
+			verdict.NotRead,
+			verdict.TooLarge,
+		},
 	} {
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath + c.query, Kind: c.kind, Body: c.body}), &v)
+		apitest.Read(t, f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.VerifyPath + c.query,
+			Kind:   c.kind,
+			Body:   c.body,
+		}), &v)
 		if v.Result != c.result || !v.Has(c.want) {
 			t.Errorf("%s: %s %v, want %s for %s", c.name, v.Result, v.Reasons, c.result, c.want)
 		}
@@ -52,7 +92,12 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 	good, _ := apitest.Issue(t, w.Own)
 	for _, path := range []string{"/v1/verify/batch", "/v1/verify/pages/1", "/v1/verify/receipt"} {
 		var got struct{ Verdict verdict.Verdict }
-		body := f.Send(apitest.Request{Method: http.MethodPost, Path: path + "?type=other", Kind: apitest.TextType, Body: good}).Body.Bytes()
+		body := f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   path + "?type=other",
+			Kind:   apitest.TextType,
+			Body:   good,
+		}).Body.Bytes()
 		err := json.Unmarshal(body, &got)
 		if err != nil || got.Verdict.Result != verdict.Indeterminate || !got.Verdict.Has(verdict.DemandNotMet) {
 			t.Errorf("%s = %s, %v, want indeterminate for demand-not-met", path, body, err)
@@ -67,7 +112,11 @@ func TestDemandsOnEveryRoute(t *testing.T) {
 	defer server.Close()
 	c := trusttest.Must(client.New(server.URL, client.Config{}))
 	defer c.Close()
-	v, err := c.Verify(t.Context(), verdict.Request{Credential: string(trusttest.Must(qrcode.PNG(good))), HolderName: "李四", Type: "other"})
+	v, err := c.Verify(t.Context(), verdict.Request{
+		Credential: string(trusttest.Must(qrcode.PNG(good))),
+		HolderName: "李四",
+		Type:       "other",
+	})
 	if err != nil || !v.Has(verdict.DemandNotMet) {
 		t.Errorf("Verify of a photo = %v, %v, want demand-not-met", v, err)
 	}

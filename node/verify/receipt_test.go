@@ -25,7 +25,12 @@ func TestReceiptsQueueWithFiles(t *testing.T) {
 	from := limit.Address("192.0.2.1:1") // of httptest.NewRequest
 	status := make(chan int, 1)
 	go func() {
-		status <- f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify/receipt", Kind: "text/plain", Body: "HT1:"}).Code
+		status <- f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   "/v1/verify/receipt",
+			Kind:   "text/plain",
+			Body:   "HT1:",
+		}).Code
 	}()
 	for ; queue.Waiting(from) == 0; runtime.Gosched() {
 		if len(status) > 0 {
@@ -76,10 +81,20 @@ func TestAnOutdatedNationalListConfirmsNoReceipt(t *testing.T) {
 	f := w.FrontWith(t, func(c *apitest.Config) { c.Clock = func() time.Time { return now } })
 	*f.Verifying.Parts().Keys = []*sm2sig.PrivateKey{w.HeadKey()}
 	var signed api.SignedVerdict
-	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify/receipt", Kind: "text/plain", Body: "HT1:"}), &signed)
+	apitest.Read(t, f.Send(apitest.Request{
+		Method: http.MethodPost,
+		Path:   "/v1/verify/receipt",
+		Kind:   "text/plain",
+		Body:   "HT1:",
+	}), &signed)
 	for late, want := range []int{http.StatusOK, http.StatusServiceUnavailable} {
 		now = w.Registry.View().National.NextUpdate.Std().Add(time.Duration(late) * time.Second)
-		got := f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/receipts/check", Kind: "application/json", Body: signed.Envelope})
+		got := f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   "/v1/receipts/check",
+			Kind:   "application/json",
+			Body:   signed.Envelope,
+		})
 		if got.Code != want {
 			t.Errorf("%d s after nextUpdate: status %d, want %d: %.40s", late, got.Code, want, got.Body)
 		}

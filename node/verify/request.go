@@ -77,7 +77,10 @@ func parseBool(name, value string) (bool, error) {
 	return value == "true", nil
 }
 
-var errParameters = trust.Refuse(trust.Malformed, "query parameters are allowed only if the body is the bare credential")
+var errParameters = trust.Refuse(
+	trust.Malformed,
+	"query parameters are allowed only if the body is the bare credential",
+)
 
 // declaredKinds maps the media types that matter to formats.ReadAs to its kinds of file.
 var declaredKinds = map[string]string{

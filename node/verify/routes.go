@@ -54,17 +54,24 @@ type Handler struct {
 	files       *limit.Queue // limits the files being judged; text credentials never wait
 	batches     *limit.Slots
 	batchBodies *route.BodyQuota
-	cores       chan struct{} // limits the chunks of batches being judged, so that single requests soon find a free core
+	// limits the chunks of batches being judged, so that single requests soon find a free core
+	cores chan struct{}
 }
 
 // New returns a Handler.
 func New(s *route.Shared, cfg Config) *Handler {
 	return &Handler{
-		Shared:      s,
-		sender:      cfg.Sender,
-		relay:       cfg.Relay,
-		leaving:     cfg.Leaving,
-		base:        Verifier{SubjectKeys: s.Keys.Held, Now: s.Now, health: cfg.Health, Records: cfg.Records, usage: s.Usage},
+		Shared:  s,
+		sender:  cfg.Sender,
+		relay:   cfg.Relay,
+		leaving: cfg.Leaving,
+		base: Verifier{
+			SubjectKeys: s.Keys.Held,
+			Now:         s.Now,
+			health:      cfg.Health,
+			Records:     cfg.Records,
+			usage:       s.Usage,
+		},
 		signer:      receiptSigner{s.Province, s.Node, s.HeadKeys, limit.NewQueue(maxSigning)},
 		files:       limit.NewQueue(maxFiles()),
 		batches:     limit.NewSlots(maxBatches, maxBatches/4),

@@ -15,7 +15,11 @@ import (
 func TestProvince(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	p, err := sample.Open(ctx, sample.Config{Dir: t.TempDir() + "/data", Issuers: 2, Neighbours: []trust.Province{"330000"}})
+	p, err := sample.Open(ctx, sample.Config{
+		Dir:        t.TempDir() + "/data",
+		Issuers:    2,
+		Neighbours: []trust.Province{"330000"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

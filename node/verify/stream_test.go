@@ -49,7 +49,14 @@ func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(
 		})
 		*front.Verifying.Parts().Cores = make(chan struct{}, 1) // a batch that kept its core would block all others
 		l := trusttest.Must(memnet.New().Listen("127.0.0.1:0"))
-		s := &stream{Front: front, token: w.OwnToken, tokens: tokens, head: streamHead, listener: l, ended: make(chan error, 1)}
+		s := &stream{
+			Front:    front,
+			token:    w.OwnToken,
+			tokens:   tokens,
+			head:     streamHead,
+			listener: l,
+			ended:    make(chan error, 1),
+		}
 		go func() { s.ended <- s.Serve(l) }()
 		s.dial = func() net.Conn { return memnet.DialUnbuffered(l, net.IPv4(127, 0, 0, 1)) }
 		s.conn = s.dial()
@@ -59,7 +66,8 @@ func streaming(t *testing.T, g func(t testing.TB) *access.AddressFilter, f func(
 			t.Errorf("ending the server: %v", err)
 		}
 		if (*s.Verifying.Parts().Batches).Used() != 0 || len(*s.Verifying.Parts().Cores) != 0 {
-			t.Errorf("%d batches and %d parts are still counted", (*s.Verifying.Parts().Batches).Used(), len(*s.Verifying.Parts().Cores))
+			t.Errorf("%d batches and %d parts are still counted",
+				(*s.Verifying.Parts().Batches).Used(), len(*s.Verifying.Parts().Cores))
 		}
 	})
 }
@@ -240,7 +248,12 @@ func TestBatchRate(t *testing.T) {
 		for i := range 220 {
 			s.expect(t, i+1, `"result":"not-read"`)
 			if i == 150 {
-				r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, apitest.VerifyPath, strings.NewReader("a"))
+				r, err := http.NewRequestWithContext(
+					t.Context(),
+					http.MethodPost,
+					apitest.VerifyPath,
+					strings.NewReader("a"),
+				)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -262,7 +275,9 @@ func TestBatchEviction(t *testing.T) {
 		*s.Verifying.Parts().Batches = limit.NewSlots(2, 2)
 		s.begin(t, "a\n")
 		s.expect(t, 1, `"result":"not-read"`)
-		same := (*s.Verifying.Parts().Batches).Acquire("127.0.0.1:2", func() { t.Error("the later batch of the address was ended, want the longest") })
+		same := (*s.Verifying.Parts().Batches).Acquire("127.0.0.1:2", func() {
+			t.Error("the later batch of the address was ended, want the longest")
+		})
 		other := (*s.Verifying.Parts().Batches).Acquire("192.0.2.9:1", func() {})
 		if same == nil || other == nil {
 			t.Fatalf("enter() = %v for the same address, %v for another one, want a place for both", same, other)
@@ -280,5 +295,10 @@ func TestBatchEviction(t *testing.T) {
 func TestManyBatches(t *testing.T) {
 	f := apitest.Open(t).Front(t)
 	*f.Verifying.Parts().Batches = limit.NewSlots(0, 0)
-	apitest.WantProblem(t, f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: "a"}).Result(), http.StatusServiceUnavailable, "busy")
+	apitest.WantProblem(
+		t,
+		f.Send(apitest.Request{Method: http.MethodPost, Path: verifyLines, Body: "a"}).Result(),
+		http.StatusServiceUnavailable,
+		"busy",
+	)
 }

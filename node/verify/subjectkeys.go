@@ -74,7 +74,11 @@ type keySource struct {
 }
 
 // SubjectKey implements subjectkeys.Source. It asks other provinces first, then the other members.
-func (s keySource) SubjectKey(ctx context.Context, code trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error) {
+func (s keySource) SubjectKey(
+	ctx context.Context,
+	code trust.Province,
+	digest trust.Digest,
+) (*statuslog.SubjectKey, error) {
 	key, err := s.federation.SubjectKey(ctx, code, digest)
 	if err == nil {
 		return key, nil

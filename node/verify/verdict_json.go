@@ -18,7 +18,8 @@ func marshalVerdict(v *verdict.Verdict) ([]byte, error) {
 
 // appendVerdict is marshalVerdict for a reused buffer. After an error it returns dst unchanged.
 func appendVerdict(dst []byte, v *verdict.Verdict) ([]byte, error) {
-	w := writer{b: dst, needsEscaping: v.Home != nil || v.Candidates != nil} // beside a query to the home, encoding costs nothing
+	// beside a query to the home, encoding costs nothing
+	w := writer{b: dst, needsEscaping: v.Home != nil || v.Candidates != nil}
 	w.verdict(v)
 	if !w.needsEscaping {
 		return w.b, nil
@@ -119,7 +120,10 @@ func (w *writer) verdict(v *verdict.Verdict) {
 		w.raw(`}`)
 	}
 	if c := v.Claimed; c != nil {
-		w.raw(`,"claimed":{"signed":` + strconv.FormatBool(c.Signed) + `,"chainsToRoot":` + strconv.FormatBool(c.ChainsToRoot))
+		w.raw(
+			`,"claimed":{"signed":` + strconv.FormatBool(c.Signed) + `,"chainsToRoot":` +
+				strconv.FormatBool(c.ChainsToRoot),
+		)
 		w.textUnlessEmpty(`,"name":`, c.Name)
 		w.textUnlessEmpty(`,"authority":`, c.Authority)
 		w.textUnlessEmpty(`,"seal":`, c.Seal)

@@ -41,7 +41,10 @@ func TestMarshalVerdict(t *testing.T) {
 
 // fill sets v and its fields to random or zero values.
 func fill(random *rand.Rand, v reflect.Value) {
-	texts := []string{"valid", "吊销", "a b", "<&>", "\u2028", "\x7f", "310000", "长期", "until 2026", "quo\"ted", "back\\slash", "line\n", "broken\xff", "\x00"}
+	texts := []string{
+		"valid", "吊销", "a b", "<&>", "\u2028", "\x7f", "310000", "长期", "until 2026", "quo\"ted",
+		"back\\slash", "line\n", "broken\xff", "\x00",
+	}
 	usual := len(texts)
 	if random.IntN(4) > 0 {
 		usual = 9 // none of those that need escaping

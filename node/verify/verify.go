@@ -90,7 +90,8 @@ type inquiry struct {
 
 // inquiryOf takes the results of readRequest.
 func inquiryOf(in verdict.Request, err error) (inquiry, error) {
-	if large, ok := errors.AsType[*http.MaxBytesError](err); ok { // gets a verdict, because the person at the counter needs its advice
+	// gets a verdict, because the person at the counter needs its advice
+	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return inquiry{parseErr: trust.Refuse(trust.TooLarge, "more than %d bytes", large.Limit)}, nil
 	}
 	return inquiry{Request: in}, err
@@ -117,7 +118,13 @@ func (h *Handler) judge(c *route.Call, in verdict.Request, parseErr error) (*ver
 
 // JudgeFor is the work of POST /v1/verify for a credential that has been read. It waits for the same slots. requester is the authority to
 // name in records of use and to ask a code's home for, or "". t may be nil.
-func (h *Handler) JudgeFor(r *http.Request, t *route.AuditEntry, requester string, in verdict.Request, parseErr error) (*verdict.Verdict, error) {
+func (h *Handler) JudgeFor(
+	r *http.Request,
+	t *route.AuditEntry,
+	requester string,
+	in verdict.Request,
+	parseErr error,
+) (*verdict.Verdict, error) {
 	v, scan, err := h.judgeHere(r, t, inquiry{Request: in, parseErr: parseErr, requester: requester})
 	if scan != nil {
 		return h.askHome(r.Context(), t, requester, in, scan)
@@ -160,7 +167,10 @@ func (h *Handler) judgeHere(r *http.Request, t *route.AuditEntry, q inquiry) (*v
 			return nil, &scan, nil
 		}
 	}
-	if parseErr != nil && q.then == nil && h.mayRelay(r) && verdict.Unreadable(tx.View, parseErr, verdict.Input{Request: in, Now: h.Now()}).Candidates != nil {
+	if parseErr != nil &&
+		q.then == nil &&
+		h.mayRelay(r) &&
+		verdict.Unreadable(tx.View, parseErr, verdict.Input{Request: in, Now: h.Now()}).Candidates != nil {
 		return nil, nil, errForHome
 	}
 	v := h.verifier(tx, q.requester, t)

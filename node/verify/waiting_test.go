@@ -56,7 +56,8 @@ func TestBatchWaitsAlone(t *testing.T) {
 				line, err := bufio.NewReader(resp.Body).ReadString('\n')
 				took := time.Since(begun)
 				if err != nil || !strings.Contains(line, `"code":"busy"`) || took != route.CatchUpTimeout {
-					t.Errorf("the batch with %s got %q, %v after %s, want busy after %s", wish, line, err, took, route.CatchUpTimeout)
+					t.Errorf("the batch with %s got %q, %v after %s, want busy after %s",
+						wish, line, err, took, route.CatchUpTimeout)
 				}
 			})
 		})
@@ -71,7 +72,12 @@ func TestFilesWaitAlone(t *testing.T) {
 			c.Reader = apitest.FixedView{View: registry.New(registry.View{})}
 			c.Consistency = never{}
 		})
-		file := apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: photo.PNG, Body: "\x89PNG\r\n\x1a\n"}
+		file := apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.VerifyPath,
+			Kind:   photo.PNG,
+			Body:   "\x89PNG\r\n\x1a\n",
+		}
 		waiting := file
 		waiting.Path += "?index=9007199254740991"
 		begun := time.Now()

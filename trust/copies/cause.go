@@ -34,7 +34,13 @@ func watermarkText(o Order) []string {
 	watermark := []string{watermarkTitle, o.Cause}
 	if receiver, purpose, number := splitCause(o.Cause); number != "" {
 		codes := max(0, strings.LastIndex(receiver, "（")) // keep them on one line
-		watermark = []string{watermarkTitle, "仅供" + receiver[:codes], receiver[codes:], "用于：" + purpose, "编号 " + number}
+		watermark = []string{
+			watermarkTitle,
+			"仅供" + receiver[:codes],
+			receiver[codes:],
+			"用于：" + purpose,
+			"编号 " + number,
+		}
 	}
 	return append(watermark, "有效期至 Valid until "+chinaTime(o.Until))
 }

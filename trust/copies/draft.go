@@ -42,7 +42,10 @@ func newDraft(p *ofd.Package, lock *ofd.Signature, watermark []string) (*draft, 
 	d := &draft{original: p, paths: p.Content(lock), edited: map[string]*etree.Element{}}
 	entry, _ := d.edit("/", entryFile)
 	signature := d.parse(lock.File)
-	if entry == nil || signature == nil || len(entry.SelectElements("DocBody")) != 1 || entry.FindElement("DocBody/Versions/Version") != nil {
+	if entry == nil ||
+		signature == nil ||
+		len(entry.SelectElements("DocBody")) != 1 ||
+		entry.FindElement("DocBody/Versions/Version") != nil {
 		return nil, errStructure
 	}
 	d.body = entry.SelectElement("DocBody")

@@ -94,7 +94,10 @@ func Make(original []byte, o Order, s Sealer) ([]byte, error) {
 		return nil, err
 	}
 	if !namesAll(report, lock) {
-		return nil, fmt.Errorf("%w: an earlier signature has another key or seal, whose revocation would not reach the copy", ErrOriginal)
+		return nil, fmt.Errorf(
+			"%w: an earlier signature has another key or seal, whose revocation would not reach the copy",
+			ErrOriginal,
+		)
 	}
 	if s.Certificate == nil {
 		s.Certificate = lock.Signer.Raw
@@ -128,7 +131,10 @@ func (o Order) check() error {
 		return trust.BadField("format", "want ofd or pdf")
 	}
 	hidden := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
-	if strings.TrimSpace(o.Cause) == "" || !utf8.ValidString(o.Cause) || utf8.RuneCountInString(o.Cause) > MaxCause || strings.ContainsFunc(o.Cause, hidden) {
+	if strings.TrimSpace(o.Cause) == "" ||
+		!utf8.ValidString(o.Cause) ||
+		utf8.RuneCountInString(o.Cause) > MaxCause ||
+		strings.ContainsFunc(o.Cause, hidden) {
 		return trust.BadField("cause", "want 1 to %d characters without control characters", MaxCause)
 	}
 	return checkLifetime(o.Until, o.Now)
@@ -166,7 +172,10 @@ func (s Sealer) accept(r *ofd.Report, issuer *certs.Certificate) (lock *ofd.Sign
 		if !s.knows(signature.Signer) {
 			return nil, fmt.Errorf("%w: another key signed it", ErrOriginal)
 		}
-		if lock == nil && signature.Signer.Subject() == issuer.Subject() && locks(signature) && slices.Contains(signature.Covered, m.File) {
+		if lock == nil &&
+			signature.Signer.Subject() == issuer.Subject() &&
+			locks(signature) &&
+			slices.Contains(signature.Covered, m.File) {
 			lock = signature
 		}
 	}
@@ -184,7 +193,9 @@ func namesAll(r *ofd.Report, lock *ofd.Signature) bool {
 		if s == lock {
 			break
 		}
-		if s.Signer == nil || s.Signer.Digest() != lock.Signer.Digest() || (s.Seal != nil && (lock.Seal == nil || !bytes.Equal(s.Seal.Raw, lock.Seal.Raw))) {
+		if s.Signer == nil ||
+			s.Signer.Digest() != lock.Signer.Digest() ||
+			(s.Seal != nil && (lock.Seal == nil || !bytes.Equal(s.Seal.Raw, lock.Seal.Raw))) {
 			return false
 		}
 	}
@@ -192,17 +203,26 @@ func namesAll(r *ofd.Report, lock *ofd.Signature) bool {
 }
 
 func (s Sealer) knows(signer *certs.Certificate) bool {
-	return signer != nil && signer.SM2Key() != nil && (signer.SM2Key().Equal(s.Key.Public()) || s.Copies(signer.KeyID()))
+	return signer != nil &&
+		signer.SM2Key() != nil &&
+		(signer.SM2Key().Equal(s.Key.Public()) || s.Copies(signer.KeyID()))
 }
 
 // Copies reports whether s copies the originals that the key with this id has signed.
 func (s Sealer) Copies(signer trust.KeyID) bool {
-	return signer == s.Key.Public().ID() || slices.ContainsFunc(s.Originals, func(c *certs.Certificate) bool { return c.KeyID() == signer })
+	return signer == s.Key.Public().ID() ||
+		slices.ContainsFunc(s.Originals, func(c *certs.Certificate) bool { return c.KeyID() == signer })
 }
 
 // locks reports whether s verifies and covers all displayed files.
 func locks(s *ofd.Signature) bool {
-	return passes(&s.Signature, sealcheck.StepSignature, sealcheck.StepContent, sealcheck.StepReferences, sealcheck.StepCoverage)
+	return passes(
+		&s.Signature,
+		sealcheck.StepSignature,
+		sealcheck.StepContent,
+		sealcheck.StepReferences,
+		sealcheck.StepCoverage,
+	)
 }
 
 // passes reports whether s passed these steps and failed no other, and whether its certificate and seal were in force. A copy does not state

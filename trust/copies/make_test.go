@@ -21,7 +21,16 @@ const (
 	stamp     = `<ofd:StampAnnot ID="1" PageRef="1" Boundary="9 9 40 40"/>`
 )
 
-var order = Order{Cause: CauseOf(&query.Query{From: "310000", Authority: authority, AuthorityName: "示例区教育局（招生办）", Purpose: "入学登记", ID: query.NewID()}), Now: ofdtest.Now}
+var order = Order{
+	Cause: CauseOf(&query.Query{
+		From:          "310000",
+		Authority:     authority,
+		AuthorityName: "示例区教育局（招生办）",
+		Purpose:       "入学登记",
+		ID:            query.NewID(),
+	}),
+	Now: ofdtest.Now,
+}
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -37,7 +46,14 @@ func newSealer(t testing.TB, version int) Sealer {
 
 func sealerOf(t testing.TB, signer, maker ofdtest.Holder, version int) Sealer {
 	certificate := signer.Certificate.Raw
-	seal := ofdtest.Seal{Version: version, Maker: maker, Signers: [][]byte{certificate}, Created: ofdtest.Begin, From: ofdtest.Begin, Until: ofdtest.End}
+	seal := ofdtest.Seal{
+		Version: version,
+		Maker:   maker,
+		Signers: [][]byte{certificate},
+		Created: ofdtest.Begin,
+		From:    ofdtest.Begin,
+		Until:   ofdtest.End,
+	}
 	return Sealer{Key: signer.Key, Certificate: certificate, Seal: seal.Make(t)}
 }
 
@@ -57,20 +73,29 @@ func TestOriginals(t *testing.T) {
 		files ofdbuild.Files
 		want  error
 	}{
-		"good":                        {good, nil},
-		"sealed twice":                {issue(s, good), nil},
-		"placeholders":                {issue(s, document("JZJZZSY", "无", "JZJYXQJZSJ", "null")), nil},
-		"missing resources":           {issue(s, ofdbuild.Files(ofdtest.Files(document()).Without("Doc_0/PublicRes.xml"))), nil},
-		"unsigned":                    {document(), ErrOriginal},
-		"altered":                     {good.With(ofdbuild.PageFile, []byte("<Page/>")), ErrOriginal},
-		"extended":                    {good.With("Doc_0/more.xml", []byte("<Page/>")), ErrOriginal},
-		"forged under the same name":  {issue(other, document()), ErrOriginal},
-		"forged with the certificate": {issue(Sealer{Key: other.Key, Certificate: s.Certificate, Seal: s.Seal}, document()), ErrOriginal},
-		"sealed jointly":              {issue(other, good), ErrOriginal},
-		"no identifier":               {issue(s, ofdbuild.Document("ZZMC", "证")), ErrOriginal},
-		"unreadable page":             {issue(s, document().With(ofdbuild.PageFile, []byte("<"))), ErrOriginal},
-		"sealed tomorrow":             {must(document().Seal(s.Seal, s.Key, s.Certificate, order.Now+86400)), ErrOriginal},
-		"only a cause":                {issue(s, document("JZJZZSY", "贷款")), ErrCopyOfCopy},
+		"good":         {good, nil},
+		"sealed twice": {issue(s, good), nil},
+		"placeholders": {issue(s, document("JZJZZSY", "无", "JZJYXQJZSJ", "null")), nil},
+		"missing resources": {
+			issue(s, ofdbuild.Files(ofdtest.Files(document()).Without("Doc_0/PublicRes.xml"))),
+			nil,
+		},
+		"unsigned":                   {document(), ErrOriginal},
+		"altered":                    {good.With(ofdbuild.PageFile, []byte("<Page/>")), ErrOriginal},
+		"extended":                   {good.With("Doc_0/more.xml", []byte("<Page/>")), ErrOriginal},
+		"forged under the same name": {issue(other, document()), ErrOriginal},
+		"forged with the certificate": {
+			issue(Sealer{Key: other.Key, Certificate: s.Certificate, Seal: s.Seal}, document()),
+			ErrOriginal,
+		},
+		"sealed jointly":  {issue(other, good), ErrOriginal},
+		"no identifier":   {issue(s, ofdbuild.Document("ZZMC", "证")), ErrOriginal},
+		"unreadable page": {issue(s, document().With(ofdbuild.PageFile, []byte("<"))), ErrOriginal},
+		"sealed tomorrow": {
+			must(document().Seal(s.Seal, s.Key, s.Certificate, order.Now+86400)),
+			ErrOriginal,
+		},
+		"only a cause": {issue(s, document("JZJZZSY", "贷款")), ErrCopyOfCopy},
 	} {
 		file, err := Make(must(row.files.Zip()), order, s)
 		if !errors.Is(err, row.want) {
@@ -123,8 +148,16 @@ func TestSealersAndOrders(t *testing.T) {
 func TestEveryPageIsMarked(t *testing.T) {
 	s := newSealer(t, 4)
 	files := issue(s, document().
-		With("Doc_0/Document.xml", []byte(`<Document><Pages><Page BaseLoc="Pages/Page_0/Content.xml"/><Page BaseLoc="2.xml"/></Pages></Document>`)).
-		With("Doc_0/2.xml", []byte("<?xml version='1.0' encoding='GBK'?><Page><Content>\xd6\xa4\xd5\xd5</Content></Page>")))
+		With(
+			"Doc_0/Document.xml",
+			[]byte(
+				`<Document><Pages><Page BaseLoc="Pages/Page_0/Content.xml"/><Page BaseLoc="2.xml"/></Pages></Document>`,
+			),
+		).
+		With(
+			"Doc_0/2.xml",
+			[]byte("<?xml version='1.0' encoding='GBK'?><Page><Content>\xd6\xa4\xd5\xd5</Content></Page>"),
+		))
 	p := must(ofd.Open(must(Make(must(files.Zip()), order, s)), nil))
 	page := []string{"证照", authority, "入学登记", "2026-01-31 00:00:00"}
 	for path, texts := range map[string][]string{
@@ -164,7 +197,10 @@ func TestCosignerCannotAddContent(t *testing.T) {
 	a.Signer = a.Issue(t, certs.Template{CommonName: "Cosigner", NotBefore: ofdtest.Begin, NotAfter: ofdtest.End})
 	s.Originals = []*certs.Certificate{a.Signer.Certificate}
 	good := issue(s, document())
-	for want, files := range map[error]ofdbuild.Files{nil: good, ErrOriginal: good.With("Doc_0/more.xml", []byte("<Page/>"))} {
+	for want, files := range map[error]ofdbuild.Files{
+		nil:         good,
+		ErrOriginal: good.With("Doc_0/more.xml", []byte("<Page/>")),
+	} {
 		_, err := Make(must(issue(sealerOf(t, a.Signer, a.Maker, 4), files).Zip()), order, s)
 		if !errors.Is(err, want) {
 			t.Errorf("Make = %v, want %v", err, want)
@@ -189,10 +225,16 @@ func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
 		files ofdtest.Files
 		want  error
 	}{
-		"stamped":                      {plain.Sign(t, signing(own, ofdtest.End, &ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed + 2})), nil},
-		"stamped after the seal's end": {plain.Sign(t, signing(own, ofdtest.Signed+1, &ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed + 2})), ErrOriginal},
-		"sealed just after its end":    {plain.Sign(t, signing(own, ofdtest.Signed-1, nil)), ErrOriginal},
-		"another key signed first":     {plain.Sign(t, cosigning).Sign(t, signing(own, ofdtest.End, nil)), ErrOriginal},
+		"stamped": {
+			plain.Sign(t, signing(own, ofdtest.End, &ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed + 2})),
+			nil,
+		},
+		"stamped after the seal's end": {
+			plain.Sign(t, signing(own, ofdtest.Signed+1, &ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed + 2})),
+			ErrOriginal,
+		},
+		"sealed just after its end": {plain.Sign(t, signing(own, ofdtest.Signed-1, nil)), ErrOriginal},
+		"another key signed first":  {plain.Sign(t, cosigning).Sign(t, signing(own, ofdtest.End, nil)), ErrOriginal},
 	} {
 		if _, err := Make(row.files.Zip(t), order, s); !errors.Is(err, row.want) {
 			t.Errorf("%s: Make = %v, want %v", name, err, row.want)
@@ -202,7 +244,9 @@ func TestCopyHidesNothingOfItsOriginal(t *testing.T) {
 
 func FuzzOriginalField(f *testing.F) {
 	s := newSealer(f, 4)
-	item := ofd.OriginalItem(&ofd.Signature{Signature: sealcheck.Signature{Signer: must(certs.Parse(s.Certificate)), SigningTime: 1}})
+	item := ofd.OriginalItem(&ofd.Signature{
+		Signature: sealcheck.Signature{Signer: must(certs.Parse(s.Certificate)), SigningTime: 1},
+	})
 	for _, value := range []string{item.Value, "0" + item.Value[1:], "1 AAAA", ""} {
 		f.Add(value)
 	}

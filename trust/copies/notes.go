@@ -67,8 +67,14 @@ var (
 		"在核验页面上传本文件。打印件请扫描下方的码，并核对持证人和证照编号。",
 		"Drop this file on the check page. For a printout, scan the code and compare the holder and the number.",
 	}
-	withoutCode = []string{"本加注件没有核验码，打印件无法核验。请核验 PDF 文件本身。", "This copy has no code, so a printout cannot be checked. Check the PDF file itself."}
-	aboutBoxes  = []string{"方框代表字库中没有的字，框内是该字的 Unicode 编码。", "A box stands for a character that the fonts lack, and shows its code point."}
+	withoutCode = []string{
+		"本加注件没有核验码，打印件无法核验。请核验 PDF 文件本身。",
+		"This copy has no code, so a printout cannot be checked. Check the PDF file itself.",
+	}
+	aboutBoxes = []string{
+		"方框代表字库中没有的字，框内是该字的 Unicode 编码。",
+		"A box stands for a character that the fonts lack, and shows its code point.",
+	}
 )
 
 // notes are the pages that follow the licence's own: the annotations, the code, and the signed fields.

@@ -16,7 +16,11 @@ type omission struct {
 }
 
 var (
-	laterPages = draw.Omission{Code: "pages", ZH: "自本页起的照面未能绘出。", EN: "This page and any later ones could not be drawn."}
+	laterPages = draw.Omission{
+		Code: "pages",
+		ZH:   "自本页起的照面未能绘出。",
+		EN:   "This page and any later ones could not be drawn.",
+	}
 	badPicture = draw.Omission{Code: "picture", ZH: "有图像无法解码或过大。", EN: "An image is damaged or too large."}
 )
 
@@ -52,7 +56,14 @@ func watermarkPage(doc *pdfdraw.Document, page *pdfdraw.Page, area box, watermar
 	size := area.watermarkSize()
 	lines := wrap(doc.Ems, watermarkWidth, watermark...)
 	for i, line := range lines {
-		start := draw.Matrix{size, 0, 0, size, -size * doc.Ems(line) / 2, watermarkLeading * size * float64(i-len(lines)/2)}
+		start := draw.Matrix{
+			size,
+			0,
+			0,
+			size,
+			-size * doc.Ems(line) / 2,
+			watermarkLeading * size * float64(i-len(lines)/2),
+		}
 		page.Line(start.Then(area.watermarkMatrix()), draw.Color{R: 0.78, G: 0.12, B: 0.12, A: 0.43}, line)
 	}
 }

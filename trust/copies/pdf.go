@@ -57,7 +57,10 @@ func makePDF(original []byte, lock *ofd.Signature, items []ofd.Item, o Order, s 
 func sealPDF(doc *pdfdraw.Document, s pdfbuild.Signature) ([]byte, error) {
 	field := doc.Reserve()
 	value := doc.Reserve()
-	objects := doc.Objects(fmt.Sprintf("/Lang(zh-CN)/AcroForm<</SigFlags 3/Fields[%d 0 R]>>", field), fmt.Sprintf("/Annots[%d 0 R]", field))
+	objects := doc.Objects(
+		fmt.Sprintf("/Lang(zh-CN)/AcroForm<</SigFlags 3/Fields[%d 0 R]>>", field),
+		fmt.Sprintf("/Annots[%d 0 R]", field),
+	)
 	objects[field] = fmt.Sprintf("<</Type/Annot/Subtype/Widget/FT/Sig/T(Seal)/V %d 0 R/F 132/Rect[0 0 0 0]>>", value)
 	f, err := pdfbuild.File{}.Sign(objects, value, s)
 	return f.Data, err
@@ -71,7 +74,8 @@ func (s Sealer) sealValue(signed []byte, now trust.Time) ([]byte, error) {
 	}
 	b := budget.New(verdict.MaxWork, nil)
 	read, err := sealcheck.Read(value, eseal.NewContent(b, signed), now, b)
-	if err != nil || !passes(read.Verify(sealcheck.Trust{Now: now}, false), sealcheck.StepSignature, sealcheck.StepContent) {
+	if err != nil ||
+		!passes(read.Verify(sealcheck.Trust{Now: now}, false), sealcheck.StepSignature, sealcheck.StepContent) {
 		return nil, ErrSealer
 	}
 	return value, nil

@@ -33,11 +33,20 @@ func TestPDFStatesTheLicenceAndHidesTheOriginal(t *testing.T) {
 	original := must(ofd.Read(file, nil))
 	data := must(Make(file, asPDF(order), s))
 	c := must(pdf.Read(data, nil))
-	if c.Identifier != licence || c.Type != original.Type || c.Expires != original.Expires || c.CopyUntil != order.Now.Add(DefaultLifetime) ||
-		!slices.Equal(c.CopyCauses, []string{order.Cause}) || !slices.Equal(c.Face[:len(original.Face)], original.Face) || c.Original.Issued != original.Issued {
+	if c.Identifier != licence ||
+		c.Type != original.Type ||
+		c.Expires != original.Expires ||
+		c.CopyUntil != order.Now.Add(DefaultLifetime) ||
+		!slices.Equal(c.CopyCauses, []string{order.Cause}) ||
+		!slices.Equal(c.Face[:len(original.Face)], original.Face) ||
+		c.Original.Issued != original.Issued {
 		t.Errorf("the copy states %+v, want the claims of %+v", c, original)
 	}
-	for _, part := range [][]byte{[]byte("PK\x03\x04"), []byte("EmbeddedFile"), hex.AppendEncode(nil, original.Signature[:32])} {
+	for _, part := range [][]byte{
+		[]byte("PK\x03\x04"),
+		[]byte("EmbeddedFile"),
+		hex.AppendEncode(nil, original.Signature[:32]),
+	} {
 		if bytes.Contains(data, part) {
 			t.Errorf("the copy contains %q", part)
 		}
@@ -67,12 +76,20 @@ func TestLongestCauseFits(t *testing.T) {
 	for i := range query.MaxPurpose {
 		text = append(text, 0x4e00+rune(i*7919%20000))
 	}
-	q := &query.Query{From: "310000", Authority: authority, AuthorityName: string(text[:query.MaxName]), Purpose: string(text), ID: query.NewID()}
+	q := &query.Query{
+		From:          "310000",
+		Authority:     authority,
+		AuthorityName: string(text[:query.MaxName]),
+		Purpose:       string(text),
+		ID:            query.NewID(),
+	}
 	if _, gaps := pdfOf(newSealer(t, 4), document(), Order{Cause: CauseOf(q), Now: order.Now}); gaps.NoCode {
 		t.Error("the copy has no code")
 	}
 	receiver, purpose, number := splitCause(CauseOf(q))
-	if receiver != fmt.Sprintf("%s（%s，310000）", q.AuthorityName, authority) || purpose != q.Purpose || number != q.ID {
+	if receiver != fmt.Sprintf("%s（%s，310000）", q.AuthorityName, authority) ||
+		purpose != q.Purpose ||
+		number != q.ID {
 		t.Errorf("splitCause = %q, %q, %q, want the query's", receiver, purpose, number)
 	}
 }
@@ -111,12 +128,22 @@ func TestPrintoutNamesTheHolderAlone(t *testing.T) {
 		fields []string
 		want   string
 	}{
-		"a person before the holder": {[]string{"姓名", "李四", "CZZT", "示例公司", "ZZMC", "营业执照"}, "[{证照类型名称 营业执照} {持证主体 示例公司}]"},
-		"an empty field first":       {[]string{"持证主体", "", "CZZT", "张三"}, "[{持证主体 张三}]"},
-		"two holders":                {[]string{"持证主体", "张三", "CZZT", "张三", "持证主体", "李四"}, "[{持证主体 张三} {持证主体 李四}]"},
-		"names with separators":      {[]string{"certificate_holder_name", "张三", "证照编号：", "7"}, "[{证照编号 7} {持证主体 张三}]"},
-		"only a person":              {[]string{"姓名", "张三"}, "[{姓名 张三}]"},
-		"a title with the holder":    {[]string{"ZZMC", "张三的执业证", "Name", "张三"}, "[]"}, // a verdict shows a title to anybody
+		"a person before the holder": {
+			[]string{"姓名", "李四", "CZZT", "示例公司", "ZZMC", "营业执照"},
+			"[{证照类型名称 营业执照} {持证主体 示例公司}]",
+		},
+		"an empty field first": {[]string{"持证主体", "", "CZZT", "张三"}, "[{持证主体 张三}]"},
+		"two holders": {
+			[]string{"持证主体", "张三", "CZZT", "张三", "持证主体", "李四"},
+			"[{持证主体 张三} {持证主体 李四}]",
+		},
+		"names with separators": {
+			[]string{"certificate_holder_name", "张三", "证照编号：", "7"},
+			"[{证照编号 7} {持证主体 张三}]",
+		},
+		"only a person": {[]string{"姓名", "张三"}, "[{姓名 张三}]"},
+		// a verdict shows a title to anybody
+		"a title with the holder": {[]string{"ZZMC", "张三的执业证", "Name", "张三"}, "[]"},
 	} {
 		var items []ofd.Item
 		for pair := range slices.Chunk(append(row.fields, "ZZBS", licence, "JZJZZSY", "入学"), 2) {

@@ -31,11 +31,16 @@ func claimsOf(items []ofd.Item, now trust.Time, s Sealer) (*credential.Credentia
 	}
 	c := &credential.Credential{Issued: now, Signer: signer, Seals: []credential.Seal{own}}
 	if err := ofd.MetadataOf(items).Describe(c); err != nil || c.Identifier == "" || len(c.CopyCauses) != 1 {
-		return nil, fmt.Errorf("%w: want consistent metadata with an identifier, and a cause that is no placeholder", ErrOriginal)
+		return nil, fmt.Errorf("%w: want consistent metadata with an identifier, and a cause that is no placeholder",
+			ErrOriginal)
 	}
 	// The code has what a clerk compares with the paper. Only the whole face tells whether a title names somebody.
 	title := []ofd.Item{{Name: "证照类型名称", Value: verdict.TypeName(c.Face)}}
-	c.Face = slices.Concat(claimsUnder(title, "证照类型名称"), claimsUnder(items, "证照编号"), claimsUnder(items, "持证主体", "持证人", "姓名"))
+	c.Face = slices.Concat(
+		claimsUnder(title, "证照类型名称"),
+		claimsUnder(items, "证照编号"),
+		claimsUnder(items, "持证主体", "持证人", "姓名"),
+	)
 	return c, nil
 }
 

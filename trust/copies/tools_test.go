@@ -58,8 +58,10 @@ func TestPDFInOtherPrograms(t *testing.T) {
 	o := asPDF(order)
 	gaps := Gaps{}
 	o.Warn = func(g Gaps) { gaps = g }
-	original := a.Specimen(t, "证照名称", "示例执业证", "证照编号", "示例第0001号", "持证主体", holder, "曾用名", "王\ue000明",
-		"证照颁发机构", issuer, "证照颁发日期", "2025-01-01", "证照标识", licence)
+	original := a.Specimen(
+		t, "证照名称", "示例执业证", "证照编号", "示例第0001号", "持证主体", holder, "曾用名", "王\ue000明",
+		"证照颁发机构", issuer, "证照颁发日期", "2025-01-01", "证照标识", licence,
+	)
 	set := must(fonts.New(must(os.ReadFile("/usr/share/fonts/opentype/noto/NotoSerifCJK-Regular.ttc"))))
 	dir.write(t, "copy.pdf", must(Make(original.Zip(t), o, Sealer{Key: a.Signer.Key, Fonts: set})))
 	dir.write(t, "fonts.conf", []byte("<fontconfig/>"))
@@ -85,7 +87,10 @@ func TestPDFInOtherPrograms(t *testing.T) {
 		}
 	}
 	for _, page := range []string{"1", "2"} {
-		for _, line := range []string{"pdftotext -f " + page + " -l " + page + " copy.pdf -", "mutool draw -F txt -o - copy.pdf " + page} {
+		for _, line := range []string{
+			"pdftotext -f " + page + " -l " + page + " copy.pdf -",
+			"mutool draw -F txt -o - copy.pdf " + page,
+		} {
 			words := strings.Fields(dir.run(t, line))
 			if !slices.Contains(words, licence) || !slices.Contains(words, "2025-01-01") {
 				t.Errorf("%s = %q, want the identifier and the date, each as one word", line, words)
@@ -97,14 +102,21 @@ func TestPDFInOtherPrograms(t *testing.T) {
 		t.Errorf("pdffonts = %s, want one embedded subset with Unicode", out)
 	}
 
-	for prefix, line := range map[string]string{"poppler": "pdftoppm -r 150 -png copy.pdf poppler", "mupdf": "mutool draw -q -r 150 -o mupdf-%d.png copy.pdf"} {
+	for prefix, line := range map[string]string{
+		"poppler": "pdftoppm -r 150 -png copy.pdf poppler",
+		"mupdf":   "mutool draw -q -r 150 -o mupdf-%d.png copy.pdf",
+	} {
 		if out := dir.run(t, line); strings.Contains(strings.ToLower(out), "error") {
 			t.Errorf("%s: %s", line, out)
 		}
 		picture := string(must(os.ReadFile(filepath.Join(string(dir), prefix+"-2.png"))))
 		for _, shown := range []string{picture, dir.run(t, "ZXingReader -format QRCode -bytes "+prefix+"-2.png")} {
 			c, err := formats.Read(shown, nil)
-			if err != nil || !c.Printout || !wholeCopy(c) || c.Identifier != licence || !slices.Contains(c.Face, credential.Claim{Name: "持证主体", Value: holder}) {
+			if err != nil ||
+				!c.Printout ||
+				!wholeCopy(c) ||
+				c.Identifier != licence ||
+				!slices.Contains(c.Face, credential.Claim{Name: "持证主体", Value: holder}) {
 				t.Errorf("the code in the rendering of %s = %+v, %v", prefix, c, err)
 			}
 		}

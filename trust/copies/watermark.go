@@ -92,7 +92,9 @@ func (d *draft) draw(layer *etree.Element, page box, font string, watermark []st
 			advances = append(advances, size*ems(string(r)))
 		}
 		y := watermarkLeading * size * float64(i-len(lines)/2)
-		add(text, "TextCode", "X", numbers(-size*ems(line)/2), "Y", numbers(y), "DeltaX", numbers(advances...)).SetText(line)
+		add(
+			text, "TextCode", "X", numbers(-size*ems(line)/2), "Y", numbers(y), "DeltaX", numbers(advances...),
+		).SetText(line)
 	}
 }
 

@@ -52,8 +52,10 @@ type Credential struct {
 	// search for an anchor. The signature decides.
 	KID []byte
 
-	Algorithm string   // the claimed algorithm (a certs.Algorithm, or one that is not accepted); the anchor's key decides
-	Chain     [][]byte // up to 3 embedded DER certificates, leaf first; unsigned in some formats
+	// the claimed algorithm (a certs.Algorithm, or one that is not accepted); the anchor's key decides
+	Algorithm string
+	// up to 3 embedded DER certificates, leaf first; unsigned in some formats
+	Chain [][]byte
 
 	// Unchecked reports that the issuer's signature, its seal or its references use an algorithm that is never accepted. Such a document is
 	// neither intact nor known to be altered.

@@ -14,8 +14,10 @@ type File struct {
 
 	// The remaining fields are zero for an OFD.
 
-	Size   int // of the file, in bytes
-	Sealed int // the length of the revision that the issuer's signature covers; less than Size if the file was changed afterwards
+	// of the file, in bytes
+	Size int
+	// the length of the revision that the issuer's signature covers; less than Size if the file was changed afterwards
+	Sealed int
 	// Revision is those Sealed bytes. It shares memory with the input.
 	Revision []byte
 

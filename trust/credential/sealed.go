@@ -106,7 +106,12 @@ const (
 
 // OfMaker returns the finding for a seal's maker with this standing, or "".
 func (s KeyStatus) OfMaker() SealCode {
-	return [...]SealCode{Unusual: SealMakerUnusual, Undecided: SealUndecided, Lapsed: SealMakerLapse, Barred: SealMakerRevoked}[s]
+	return [...]SealCode{
+		Unusual:   SealMakerUnusual,
+		Undecided: SealUndecided,
+		Lapsed:    SealMakerLapse,
+		Barred:    SealMakerRevoked,
+	}[s]
 }
 
 // SealTrust is the trusted input for checking a sealed document.
@@ -130,26 +135,46 @@ type SealCode string
 
 // Seal findings. Each has a fixed effect on the verdict.
 const (
-	SealInvalid           SealCode = "seal-invalid"            // fails: the maker's signature on the seal
-	SealMakerLapse        SealCode = "seal-maker-lapse"        // undecided: the maker's certificate was not in force, or is for another use
-	SealMakerUnusual      SealCode = "seal-maker-unusual"      // passes with a note: the same, but the list names that very certificate
-	SealMakerRevoked      SealCode = "seal-maker-revoked"      // fails: the maker is Barred
-	SealNotInForce        SealCode = "seal-not-in-force"       // fails: the seal was not in force at the signing time
-	TimeZoneUnclear       SealCode = "time-zone-unclear"       // undecided: the same, by at most ZoneError
-	SealEndedLater        SealCode = "seal-ended-later"        // passes with a note
-	SealOfOthers          SealCode = "seal-of-others"          // fails: the seal does not list the signer
-	SealFileDiffers       SealCode = "seal-file-differs"       // fails
-	ContentAltered        SealCode = "content-altered"         // fails: a referenced file is changed or missing
-	ContentAppended       SealCode = "content-appended"        // undecided: a later signature changed a covered file
-	ContentNotCovered     SealCode = "content-not-covered"     // undecided: a displayed file or the metadata is unsigned
-	ContentUndecided      SealCode = "content-undecided"       // undecided: unsupported digests or features
-	SealUndecided         SealCode = "seal-undecided"          // undecided: the seal maker cannot be checked
-	TimeStamped           SealCode = "time-stamped"            // passes with a note: the time stamp sets the signing time
-	TimeStampIgnored      SealCode = "time-stamp-ignored"      // passes with a note: the time stamp is malformed or untrusted
-	TimeStampInvalid      SealCode = "time-stamp-invalid"      // fails: wrong imprint or invalid signature
-	OtherSignatureBad     SealCode = "other-signature-bad"     // fails: another signature of the document
-	OtherSignatureRevoked SealCode = "other-signature-revoked" // fails: a Barred key is its only fault
-	OtherSignatureOpen    SealCode = "other-signature-open"    // undecided: another signature of the document
+	// fails: the maker's signature on the seal
+	SealInvalid SealCode = "seal-invalid"
+	// undecided: the maker's certificate was not in force, or is for another use
+	SealMakerLapse SealCode = "seal-maker-lapse"
+	// passes with a note: the same, but the list names that very certificate
+	SealMakerUnusual SealCode = "seal-maker-unusual"
+	// fails: the maker is Barred
+	SealMakerRevoked SealCode = "seal-maker-revoked"
+	// fails: the seal was not in force at the signing time
+	SealNotInForce SealCode = "seal-not-in-force"
+	// undecided: the same, by at most ZoneError
+	TimeZoneUnclear SealCode = "time-zone-unclear"
+	// passes with a note
+	SealEndedLater SealCode = "seal-ended-later"
+	// fails: the seal does not list the signer
+	SealOfOthers SealCode = "seal-of-others"
+	// fails
+	SealFileDiffers SealCode = "seal-file-differs"
+	// fails: a referenced file is changed or missing
+	ContentAltered SealCode = "content-altered"
+	// undecided: a later signature changed a covered file
+	ContentAppended SealCode = "content-appended"
+	// undecided: a displayed file or the metadata is unsigned
+	ContentNotCovered SealCode = "content-not-covered"
+	// undecided: unsupported digests or features
+	ContentUndecided SealCode = "content-undecided"
+	// undecided: the seal maker cannot be checked
+	SealUndecided SealCode = "seal-undecided"
+	// passes with a note: the time stamp sets the signing time
+	TimeStamped SealCode = "time-stamped"
+	// passes with a note: the time stamp is malformed or untrusted
+	TimeStampIgnored SealCode = "time-stamp-ignored"
+	// fails: wrong imprint or invalid signature
+	TimeStampInvalid SealCode = "time-stamp-invalid"
+	// fails: another signature of the document
+	OtherSignatureBad SealCode = "other-signature-bad"
+	// fails: a Barred key is its only fault
+	OtherSignatureRevoked SealCode = "other-signature-revoked"
+	// undecided: another signature of the document
+	OtherSignatureOpen SealCode = "other-signature-open"
 )
 
 // A SealFinding is a result of CheckSeals.

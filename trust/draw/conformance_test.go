@@ -52,7 +52,8 @@ func TestConformancePages(t *testing.T) {
 			if len(p.Omitted) == 0 {
 				complete++
 			}
-			t.Logf("%s, page %d: %d characters, %d seals, %d bytes of SVG, omitted %v", name, n, len([]rune(textOf(p))), seals(p), len(p.SVG()), codes(p))
+			t.Logf("%s, page %d: %d characters, %d seals, %d bytes of SVG, omitted %v",
+				name, n, len([]rune(textOf(p))), seals(p), len(p.SVG()), codes(p))
 		}
 	}
 	t.Logf("%d files, %d under their signature; %d pages, %d without an omission", files, signed, pages, complete)

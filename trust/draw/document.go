@@ -42,7 +42,12 @@ type resourceID struct{ kind, id string }
 //
 // The error is ErrNotJudged or one of ofd.Signed: ofd.ErrOtherFormat, a budget error or a trust.Refusal.
 func Open(c *credential.Credential, v *verdict.Verdict, b *budget.Budget) (*Document, error) {
-	if c == nil || v == nil || v.Issuer == nil || v.Credential == nil || v.Credential.Digest != c.Digest || !passed(v, verdict.StepSignature) {
+	if c == nil ||
+		v == nil ||
+		v.Issuer == nil ||
+		v.Credential == nil ||
+		v.Credential.Digest != c.Digest ||
+		!passed(v, verdict.StepSignature) {
 		return nil, ErrNotJudged
 	}
 	d, err := openSigned(c, b)
@@ -70,15 +75,20 @@ func OpenOwn(file []byte, b *budget.Budget) (*Document, error) {
 }
 
 func passed(v *verdict.Verdict, step verdict.Step) bool {
-	return slices.ContainsFunc(v.Checks, func(c verdict.Check) bool { return c.Step == step && c.Outcome == verdict.Passed })
+	return slices.ContainsFunc(v.Checks, func(c verdict.Check) bool {
+		return c.Step == step && c.Outcome == verdict.Passed
+	})
 }
 
 // sealsPassed reports whether v accepts the issuer's seals, and those of the older signatures. A verdict does not say
 // which of the others is at fault, so they pass or fail together.
 func sealsPassed(v *verdict.Verdict) (issuers, others bool) {
-	issuers = passed(v, verdict.StepChain) && passed(v, verdict.StepStanding) && !slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool {
-		return r.Outcome != verdict.Passed && (strings.HasPrefix(string(r.Finding), "seal-") || r.Finding == verdict.TimeStampInvalid)
-	})
+	issuers = passed(v, verdict.StepChain) &&
+		passed(v, verdict.StepStanding) &&
+		!slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool {
+			return r.Outcome != verdict.Passed &&
+				(strings.HasPrefix(string(r.Finding), "seal-") || r.Finding == verdict.TimeStampInvalid)
+		})
 	return issuers, issuers && passed(v, verdict.StepFormat)
 }
 
@@ -113,7 +123,10 @@ func open(files *ofd.Shown, b *budget.Budget) (*Document, error) {
 		}
 	}
 	if len(d.pages) == 0 || b.Err() != nil {
-		return nil, cmp.Or(b.Err(), trust.Refuse(trust.Malformed, "the root of the document is unreadable or names no page"))
+		return nil, cmp.Or(
+			b.Err(),
+			trust.Refuse(trust.Malformed, "the root of the document is unreadable or names no page"),
+		)
 	}
 	return d, nil
 }

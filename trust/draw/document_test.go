@@ -79,7 +79,10 @@ func (x *province) issue(f ofdtest.Files, except ...string) ofdtest.Files {
 
 func (x *province) judge(f ofdtest.Files) (*credential.Credential, *verdict.Verdict) {
 	file := f.Zip(x)
-	return must(ofd.Read(file, nil)), must(x.pack.Judge(verdict.Request{Credential: string(file)}, pack.Clock{Now: now, Received: now}))
+	return must(ofd.Read(file, nil)), must(x.pack.Judge(
+		verdict.Request{Credential: string(file)},
+		pack.Clock{Now: now, Received: now},
+	))
 }
 
 func (x *province) page(f ofdtest.Files) (*draw.Page, error) {
@@ -94,8 +97,17 @@ func (x *province) page(f ofdtest.Files) (*draw.Page, error) {
 // annotated adds an annotation with the text 乙.
 func annotated(f ofdtest.Files) ofdtest.Files {
 	return edit(f, rootFile, "</ofd:Pages>", "</ofd:Pages><ofd:Annotations>Annots.xml</ofd:Annotations>").
-		With("Doc_0/Annots.xml", []byte(`<Annotations><Page PageID="1"><FileLoc>Annot.xml</FileLoc></Page></Annotations>`)).
-		With("Doc_0/Annot.xml", []byte(`<PageAnnot><Annot><Appearance Boundary="0 20 100 50">`+label(1, "乙")+`</Appearance></Annot></PageAnnot>`))
+		With(
+			"Doc_0/Annots.xml",
+			[]byte(`<Annotations><Page PageID="1"><FileLoc>Annot.xml</FileLoc></Page></Annotations>`),
+		).
+		With(
+			"Doc_0/Annot.xml",
+			[]byte(
+				`<PageAnnot><Annot><Appearance Boundary="0 20 100 50">`+label(1, "乙")+
+					`</Appearance></Annot></PageAnnot>`,
+			),
+		)
 }
 
 func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
@@ -115,17 +127,49 @@ func TestOnlyTheIssuersPartIsDrawn(t *testing.T) {
 		{"an unsigned entry file", x.issue(f, "OFD.xml"), "甲", 2, 1, ""},
 		{"an unsigned photo", x.issue(f, photoFile), "甲", 1, 1, "image unsigned-part"},
 		{"an unsigned annotation", x.issue(annotated(f), "Doc_0/Annot.xml"), "甲", 2, 1, "missing-part unsigned-part"},
-		{"an unsigned list of annotations", x.issue(annotated(f), "Doc_0/Annots.xml"), "甲", 2, 1, "missing-part unsigned-part"},
 		{
-			"an annotation that another listed issuer signed", x.issue(annotated(f), "Doc_0/Annot.xml").Sign(t, by(x.second, x.maker)),
-			"甲", 2, 1, "later-signature missing-part unsigned-part",
+			"an unsigned list of annotations",
+			x.issue(annotated(f), "Doc_0/Annots.xml"),
+			"甲",
+			2,
+			1,
+			"missing-part unsigned-part",
 		},
-		{"an added file that makes a reference ambiguous", x.issue(f).With("Res/photo.png", grey(1, 1)), "甲", 2, 1, "unsigned-part"},
+		{
+			"an annotation that another listed issuer signed",
+			x.issue(annotated(f), "Doc_0/Annot.xml").Sign(t, by(x.second, x.maker)),
+			"甲",
+			2,
+			1,
+			"later-signature missing-part unsigned-part",
+		},
+		{
+			"an added file that makes a reference ambiguous",
+			x.issue(f).With("Res/photo.png", grey(1, 1)),
+			"甲",
+			2,
+			1,
+			"unsigned-part",
+		},
 		{"a second listed seal", x.issue(f).Sign(t, by(x.second, x.maker)), "甲", 2, 1, "later-signature"},
-		{"a stranger's seal", x.issue(f).Sign(t, by(x.stranger.Signer, x.stranger.Maker)), "甲", 2, 1, "later-signature"},
+		{
+			"a stranger's seal",
+			x.issue(f).Sign(t, by(x.stranger.Signer, x.stranger.Maker)),
+			"甲",
+			2,
+			1,
+			"later-signature",
+		},
 		{"a forged second seal", x.issue(f).Sign(t, forged), "甲", 2, 1, "later-signature"},
 		{"a seal of an unlisted maker", f.Sign(t, by(x.issuer, x.stranger.Maker)), "甲", 1, 0, "seal-not-passed"},
-		{"a seal without a picture", f.Sign(t, x.signing(x.issuer, x.maker, []byte("<svg/>"))), "甲", 1, 0, "seal-picture"},
+		{
+			"a seal without a picture",
+			f.Sign(t, x.signing(x.issuer, x.maker, []byte("<svg/>"))),
+			"甲",
+			1,
+			0,
+			"seal-picture",
+		},
 	} {
 		p, err := x.page(c.files)
 		if err != nil {
@@ -151,12 +195,25 @@ func TestRefusedFiles(t *testing.T) {
 	}{
 		{"two roots and a signed choice", x.issue(twoRoots), ""},
 		{"an unsigned choice of root", x.issue(twoRoots, "OFD.xml"), trust.Incomplete},
-		{"an unsigned choice, changed", edit(x.issue(twoRoots, "OFD.xml"), "OFD.xml", "Document.xml", "Old.xml"), trust.Incomplete},
+		{
+			"an unsigned choice, changed",
+			edit(x.issue(twoRoots, "OFD.xml"), "OFD.xml", "Document.xml", "Old.xml"),
+			trust.Incomplete,
+		},
 		{"an unsigned root", x.issue(f, rootFile), trust.Incomplete},
 		{"an unsigned page", x.issue(f, ofdbuild.PageFile), trust.Incomplete},
 		{"a changed page", edit(x.issue(f), ofdbuild.PageFile, "甲", "乙"), trust.BadSignature},
 		{"a removed photo", x.issue(f).Without(photoFile), trust.BadSignature},
-		{"a version", x.issue(edit(twoRoots, "OFD.xml", "</ofd:DocBody>", `<Versions><Version BaseLoc="Doc_0/Old.xml"/></Versions></ofd:DocBody>`)), trust.Malformed},
+		{
+			"a version",
+			x.issue(edit(
+				twoRoots,
+				"OFD.xml",
+				"</ofd:DocBody>",
+				`<Versions><Version BaseLoc="Doc_0/Old.xml"/></Versions></ofd:DocBody>`,
+			)),
+			trust.Malformed,
+		},
 		{"no size", x.issue(edit(f, ofdbuild.PageFile, "0 0 100 100", "0 0 NaN 100")), trust.Malformed},
 		{"a document type", x.issue(edit(f, ofdbuild.PageFile, "<Page>", "<!DOCTYPE Page><Page>")), trust.Incomplete},
 	} {
@@ -231,7 +288,10 @@ func TestPlaceOfASeal(t *testing.T) {
 		`Clip="8 0 8 40"`:       "40 0 0 40 50 50 66 90 ",
 	} {
 		s := x.signing(x.issuer, x.maker, grey(2, 2))
-		s.Stamps = []string{strings.Replace(stamp, "/>", " "+attributes+"/>", 1), strings.Replace(stamp, `PageRef="1"`, `PageRef="2"`, 1)}
+		s.Stamps = []string{
+			strings.Replace(stamp, "/>", " "+attributes+"/>", 1),
+			strings.Replace(stamp, `PageRef="1"`, `PageRef="2"`, 1),
+		}
 		p := must(x.page(document("", "").Sign(t, s)))
 		seal := p.Elements[0].(*draw.Group)
 		got := rounded(seal.Elements[0].(*draw.Picture).Matrix[:]...)
@@ -245,7 +305,9 @@ func TestPlaceOfASeal(t *testing.T) {
 }
 
 func TestSpecimen(t *testing.T) {
-	file := ofdtest.NewAuthority(t, "").Specimen(t, "证照名称", "示例许可证", "持证主体", "王𠅤明\ue863", "证照颁发机构", "示例市行政审批局").Zip(t)
+	file := ofdtest.NewAuthority(t, "").Specimen(
+		t, "证照名称", "示例许可证", "持证主体", "王𠅤明\ue863", "证照颁发机构", "示例市行政审批局",
+	).Zip(t)
 	p := must(must(draw.OpenOwn(file, nil)).Page(1))
 	checkPage(t, p)
 	keep(t, "specimen", p)

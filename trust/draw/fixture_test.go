@@ -44,19 +44,28 @@ func grey(width, height int) []byte {
 
 // label is a text object in the font with this ID: 1 is 宋体, and 3 is fontFile.
 func label(font int, text string) string {
-	return fmt.Sprintf(`<TextObject Boundary="10 10 80 8" Font="%d" Size="6"><TextCode X="0" Y="6">%s</TextCode></TextObject>`, font, text)
+	return fmt.Sprintf(
+		`<TextObject Boundary="10 10 80 8" Font="%d" Size="6"><TextCode X="0" Y="6">%s</TextCode></TextObject>`,
+		font, text,
+	)
 }
 
 // sheet is a page of 100 mm square.
 func sheet(objects string) []byte {
-	return []byte(`<Page><Area><PhysicalBox>0 0 100 100</PhysicalBox></Area><Content><Layer>` + objects + `</Layer></Content></Page>`)
+	return []byte(
+		`<Page><Area><PhysicalBox>0 0 100 100</PhysicalBox></Area><Content><Layer>` + objects +
+			`</Layer></Content></Page>`,
+	)
 }
 
 // document returns an unsigned package with one page. resources join two fonts and a photo.
 func document(objects, resources string) ofdtest.Files {
-	return ofdtest.Document().With(ofdbuild.PageFile, sheet(objects)).With(photoFile, grey(3, 4)).With(resourceFile, []byte(`<Res BaseLoc="Res"><All>
+	return ofdtest.Document().With(ofdbuild.PageFile, sheet(objects)).With(photoFile, grey(3, 4)).With(
+		resourceFile,
+		[]byte(`<Res BaseLoc="Res"><All>
 		<Font ID="1" FontName="宋体"/><MultiMedia ID="2"><MediaFile>photo.png</MediaFile></MultiMedia>
-		<Font ID="3"><FontFile>font.ttf</FontFile></Font>`+resources+`</All></Res>`))
+		<Font ID="3"><FontFile>font.ttf</FontFile></Font>`+resources+`</All></Res>`),
+	)
 }
 
 // edit replaces the first old in a file.
@@ -146,9 +155,11 @@ func rounded(values ...float64) string {
 // allowed is all that an SVG may have.
 var (
 	allowedElements = strings.Fields("svg rect g path text clipPath defs image use")
-	allowedValue    = regexp.MustCompile(`^(?:[-\d. MLCZ]+(?:mm|%)?|matrix\([-\d. ]+\)|#[\da-f]+|#?[cp]\d+|url\(#c\d+\)|none|evenodd|bold|italic|` +
-		`miter|round|bevel|butt|square|spacingAndGlyphs|mix-blend-mode:multiply|image-orientation:none|http://www.w3.org/2000/svg|` +
-		`[\w', ]+,(?:serif|sans-serif|monospace)|data:image/(?:png|jpeg);base64,.*)$`)
+	allowedValue    = regexp.MustCompile(
+		`^(?:[-\d. MLCZ]+(?:mm|%)?|matrix\([-\d. ]+\)|#[\da-f]+|#?[cp]\d+|url\(#c\d+\)|none|evenodd|bold|italic|` +
+			`miter|round|bevel|butt|square|spacingAndGlyphs|mix-blend-mode:multiply|image-orientation:none|http://www.w3.org/2000/svg|` +
+			`[\w', ]+,(?:serif|sans-serif|monospace)|data:image/(?:png|jpeg);base64,.*)$`,
+	)
 )
 
 // checkPage checks the promises about a display list and its SVG.
@@ -176,7 +187,8 @@ func checkPage(t *testing.T, p *draw.Page) {
 			t.Fatalf("the SVG has the element %s", e.Name.Local)
 		}
 		for _, a := range e.Attr {
-			if !allowedValue.MatchString(a.Value[:min(len(a.Value), 500)]) || (strings.Contains(a.Value, "NaN") && a.Name.Local != "href") {
+			if !allowedValue.MatchString(a.Value[:min(len(a.Value), 500)]) ||
+				(strings.Contains(a.Value, "NaN") && a.Name.Local != "href") {
 				t.Fatalf("the SVG has %s=%.80q", a.Name.Local, a.Value)
 			}
 		}

@@ -119,7 +119,8 @@ func (f *font) outline(index sfnt.GlyphIndex) (p Path) {
 // readFont returns nil unless data is a TrueType, OpenType or bare CFF font. It keeps the outlines and replaces the other tables, which
 // the subsets in real files lack or get wrong.
 func readFont(data []byte, b *budget.Budget) *font {
-	if len(data) < 12 || b.Take(len(data), 2*budget.Look) != nil || b.Take(0x10000, budget.Byte) != nil { // a few bytes can name every glyph
+	// a few bytes can name every glyph
+	if len(data) < 12 || b.Take(len(data), 2*budget.Look) != nil || b.Take(0x10000, budget.Byte) != nil {
 		return nil
 	}
 	f := &font{file: &meter{budget: b, perGlyph: maxTrueTypeRead}, outlines: map[sfnt.GlyphIndex]Path{}}
@@ -130,7 +131,11 @@ func readFont(data []byte, b *budget.Budget) *font {
 		if b.Take(len(f.byCID), 5*budget.Byte) != nil {
 			return nil
 		}
-		tables = map[string][]byte{"CFF ": data, "head": table(54, map[int]int{18: 1000}), "maxp": table(6, map[int]int{2: 0x5000, 4: count})}
+		tables = map[string][]byte{
+			"CFF ": data,
+			"head": table(54, map[int]int{18: 1000}),
+			"maxp": table(6, map[int]int{2: 0x5000, 4: count}),
+		}
 	}
 	if len(tables["maxp"]) < 6 {
 		return nil
@@ -166,7 +171,8 @@ func readTables(data []byte) map[string][]byte {
 		tag := string(entry[:4])
 		from := int64(be.Uint32(entry[8:]))
 		size := int64(be.Uint32(entry[12:]))
-		if slices.Contains([]string{"CFF ", "cmap", "glyf", "head", "hhea", "hmtx", "loca", "maxp"}, tag) && from <= int64(len(data)) {
+		if slices.Contains([]string{"CFF ", "cmap", "glyf", "head", "hhea", "hmtx", "loca", "maxp"}, tag) &&
+			from <= int64(len(data)) {
 			tables[tag] = data[from:min(from+size, int64(len(data)))]
 		}
 	}

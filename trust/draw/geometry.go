@@ -57,7 +57,13 @@ func (b box) grown(by float64) box { return box{b[0] - by, b[1] - by, b[2] + 2*b
 
 func (b box) path() Path {
 	x, y := b[0]+b[2], b[1]+b[3]
-	return Path{{Move, b[:2]}, {Line, []float64{x, b[1]}}, {Line, []float64{x, y}}, {Line, []float64{b[0], y}}, {Op: Close}}
+	return Path{
+		{Move, b[:2]},
+		{Line, []float64{x, b[1]}},
+		{Line, []float64{x, y}},
+		{Line, []float64{b[0], y}},
+		{Op: Close},
+	}
 }
 
 // An extent is the smallest upright rectangle around some points.

@@ -15,20 +15,31 @@ func readJBIG2(data []byte, b *budget.Budget) image.Image {
 		page   = 13
 		region = 13 + 11 + 19
 	)
-	if len(data) < region+11+26 || string(data[:9]) != "\x97JB2\r\n\x1a\n\x01" || data[page+4] != 48 || data[region+4]&^1 != 38 {
+	if len(data) < region+11+26 ||
+		string(data[:9]) != "\x97JB2\r\n\x1a\n\x01" ||
+		data[page+4] != 48 ||
+		data[region+4]&^1 != 38 {
 		return nil
 	}
 	r := data[region+11:]
 	w := int64(be.Uint32(r))
 	h := int64(be.Uint32(r[4:]))
 	size := int64(be.Uint32(data[region+7:]))
-	if !bytes.Equal(r[:8], data[page+11:][:8]) || r[17]&^8 != 0 || size < 26 || size > int64(len(r)) || w > 4096 || h > 4096 ||
-		len(r) > int(size)+1+2*11 || b.Take(int(w*h), 5*budget.Pixel) != nil { // only the ends of page and file may follow
+	if !bytes.Equal(r[:8], data[page+11:][:8]) ||
+		r[17]&^8 != 0 ||
+		size < 26 ||
+		size > int64(len(r)) ||
+		w > 4096 ||
+		h > 4096 ||
+		len(r) > int(size)+1+2*11 ||
+		b.Take(int(w*h), 5*budget.Pixel) != nil { // only the ends of page and file may follow
 		return nil
 	}
 	at := func(i int) [2]int { return [2]int{int(int8(r[18+2*i])), int(int8(r[19+2*i]))} }
-	template := [16][2]int{at(3), {-1, -2}, {0, -2}, {1, -2}, at(2), at(1), {-2, -1}, {-1, -1}, {0, -1}, {1, -1}, {2, -1}, at(0),
-		{-4, 0}, {-3, 0}, {-2, 0}, {-1, 0}}
+	template := [16][2]int{
+		at(3), {-1, -2}, {0, -2}, {1, -2}, at(2), at(1), {-2, -1}, {-1, -1}, {0, -1}, {1, -1}, {2, -1}, at(0),
+		{-4, 0}, {-3, 0}, {-2, 0}, {-1, 0},
+	}
 	m := image.NewGray(image.Rect(0, 0, int(w), int(h)))
 	q := newArithmetic(r[26:size])
 	same := 0
@@ -63,12 +74,16 @@ type arithmetic struct {
 }
 
 // estimates is table E.1: the probability, and the next state after the likelier and after the other bit.
-var estimates = [47][3]uint32{{0x5601, 1, 1}, {0x3401, 2, 6}, {0x1801, 3, 9}, {0xac1, 4, 12}, {0x521, 5, 29}, {0x221, 38, 33}, {0x5601, 7, 6},
-	{0x5401, 8, 14}, {0x4801, 9, 14}, {0x3801, 10, 14}, {0x3001, 11, 17}, {0x2401, 12, 18}, {0x1c01, 13, 20}, {0x1601, 29, 21}, {0x5601, 15, 14},
-	{0x5401, 16, 14}, {0x5101, 17, 15}, {0x4801, 18, 16}, {0x3801, 19, 17}, {0x3401, 20, 18}, {0x3001, 21, 19}, {0x2801, 22, 19}, {0x2401, 23, 20},
-	{0x2201, 24, 21}, {0x1c01, 25, 22}, {0x1801, 26, 23}, {0x1601, 27, 24}, {0x1401, 28, 25}, {0x1201, 29, 26}, {0x1101, 30, 27}, {0xac1, 31, 28},
-	{0x9c1, 32, 29}, {0x8a1, 33, 30}, {0x521, 34, 31}, {0x441, 35, 32}, {0x2a1, 36, 33}, {0x221, 37, 34}, {0x141, 38, 35}, {0x111, 39, 36},
-	{0x85, 40, 37}, {0x49, 41, 38}, {0x25, 42, 39}, {0x15, 43, 40}, {0x9, 44, 41}, {0x5, 45, 42}, {0x1, 45, 43}, {0x5601, 46, 46}}
+var estimates = [47][3]uint32{
+	{0x5601, 1, 1}, {0x3401, 2, 6}, {0x1801, 3, 9}, {0xac1, 4, 12}, {0x521, 5, 29}, {0x221, 38, 33},
+	{0x5601, 7, 6}, {0x5401, 8, 14}, {0x4801, 9, 14}, {0x3801, 10, 14}, {0x3001, 11, 17}, {0x2401, 12, 18},
+	{0x1c01, 13, 20}, {0x1601, 29, 21}, {0x5601, 15, 14}, {0x5401, 16, 14}, {0x5101, 17, 15}, {0x4801, 18, 16},
+	{0x3801, 19, 17}, {0x3401, 20, 18}, {0x3001, 21, 19}, {0x2801, 22, 19}, {0x2401, 23, 20}, {0x2201, 24, 21},
+	{0x1c01, 25, 22}, {0x1801, 26, 23}, {0x1601, 27, 24}, {0x1401, 28, 25}, {0x1201, 29, 26}, {0x1101, 30, 27},
+	{0xac1, 31, 28}, {0x9c1, 32, 29}, {0x8a1, 33, 30}, {0x521, 34, 31}, {0x441, 35, 32}, {0x2a1, 36, 33},
+	{0x221, 37, 34}, {0x141, 38, 35}, {0x111, 39, 36}, {0x85, 40, 37}, {0x49, 41, 38}, {0x25, 42, 39},
+	{0x15, 43, 40}, {0x9, 44, 41}, {0x5, 45, 42}, {0x1, 45, 43}, {0x5601, 46, 46},
+}
 
 func newArithmetic(data []byte) *arithmetic {
 	q := &arithmetic{data: append(bytes.Clone(data), 0xff, 0xac), a: 0x8000}

@@ -137,7 +137,10 @@ func (d *drawing) clip(elements []Element, clips []*node, m Matrix) []Element {
 			if p == nil {
 				d.omit(textClip)
 			}
-			own := readMatrix(p.attr("CTM"), identity).Then(readBox(p.attr("Boundary")).origin()).Then(readMatrix(area.attr("CTM"), identity))
+			own := readMatrix(
+				p.attr("CTM"),
+				identity,
+			).Then(readBox(p.attr("Boundary")).origin()).Then(readMatrix(area.attr("CTM"), identity))
 			g.Clip = append(g.Clip, d.path(p).Moved(own.Then(m))...)
 			g.EvenOdd = p.attr("Rule") == "Even-Odd"
 		}

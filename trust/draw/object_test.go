@@ -40,12 +40,16 @@ func TestPaths(t *testing.T) {
 		}
 	}
 	for flags, want := range map[string]string{"0 1": "5 -5 ", "0 0": "5 5 "} { // the middle of a half circle
-		p := must(firstPage(t, document(`<PathObject><AbbreviatedData>M 0 0 A 5 5 0 `+flags+` 10 0</AbbreviatedData></PathObject>`, "")))
+		p := must(firstPage(
+			t,
+			document(`<PathObject><AbbreviatedData>M 0 0 A 5 5 0 `+flags+` 10 0</AbbreviatedData></PathObject>`, ""),
+		))
 		if got := rounded(p.Elements[0].(*draw.Shape).Path[2].Points[4:]...); got != want {
 			t.Errorf("an arc with the flags %s passes %s, want %s", flags, got, want)
 		}
 	}
-	long := `<PathObject><AbbreviatedData>M 0 0` + strings.Repeat(" L 10.000 10.000", 11_000) + `</AbbreviatedData></PathObject>`
+	long := `<PathObject><AbbreviatedData>M 0 0` + strings.Repeat(" L 10.000 10.000", 11_000) +
+		`</AbbreviatedData></PathObject>`
 	if p, err := firstPage(t, document(long, "")); err != nil || len(p.Elements) != 1 {
 		t.Errorf("a path of %d bytes: %v", len(long), err)
 	}
@@ -63,7 +67,9 @@ func TestClips(t *testing.T) {
 			object += clips
 		}
 		got := ""
-		for _, g := range all[*draw.Group](must(firstPage(t, document(`<PathObject `+object+square+`</PathObject>`, ""))).Elements) {
+		for _, g := range all[*draw.Group](
+			must(firstPage(t, document(`<PathObject `+object+square+`</PathObject>`, ""))).Elements,
+		) {
 			got += rounded(g.Clip[2].Points...)
 		}
 		if got != want {
@@ -89,11 +95,15 @@ func TestColors(t *testing.T) {
 		`<FillColor Value="0 255 255 0"/>`:            "1 0 0 1 1 0 0 1 ",
 		`<FillColor Index="1" ColorSpace="7"/>`:       "0 1 0 1 0 1 0 1 ",
 		`<FillColor Value="3" ColorSpace="8"/>`:       "0.2 0.2 0.2 1 0.2 0.2 0.2 1 ",
-		`<FillColor><AxialShd StartPoint="2 0" EndPoint="8 0" Extend="3">` + redToBlue + `</AxialShd></FillColor>`:                 "1 0 0 1 0 0 1 1 ",
-		`<FillColor><RadialShd StartPoint="5 5" EndPoint="5 5" EndRadius="4" Extend="2">` + redToBlue + `</RadialShd></FillColor>`: "0.98 0 0.02 1 0 0 1 1 ",
-		`<FillColor><AxialShd StartPoint="2 0" EndPoint="2 0">` + redToBlue + `</AxialShd></FillColor>`:                            "0.5 0 0.5 1 0.5 0 0.5 1 color",
-		`<FillColor Value="255"><GouraudShd/></FillColor>`:                                                                         "1 1 1 1 1 1 1 1 color",
-		`<FillColor><Pattern Width="5" Height="5"><CellContent>` + filled(``) + `</CellContent></Pattern></FillColor>`:             "0 0 1 1 0 0 1 1 ",
+		`<FillColor><AxialShd StartPoint="2 0" EndPoint="8 0" Extend="3">` + redToBlue +
+			`</AxialShd></FillColor>`: "1 0 0 1 0 0 1 1 ",
+		`<FillColor><RadialShd StartPoint="5 5" EndPoint="5 5" EndRadius="4" Extend="2">` + redToBlue +
+			`</RadialShd></FillColor>`: "0.98 0 0.02 1 0 0 1 1 ",
+		`<FillColor><AxialShd StartPoint="2 0" EndPoint="2 0">` + redToBlue +
+			`</AxialShd></FillColor>`: "0.5 0 0.5 1 0.5 0 0.5 1 color",
+		`<FillColor Value="255"><GouraudShd/></FillColor>`: "1 1 1 1 1 1 1 1 color",
+		`<FillColor><Pattern Width="5" Height="5"><CellContent>` + filled(``) +
+			`</CellContent></Pattern></FillColor>`: "0 0 1 1 0 0 1 1 ",
 	} {
 		p := must(firstPage(t, document(filled(color), colors)))
 		shapes := all[*draw.Shape](p.Elements)
@@ -107,9 +117,18 @@ func TestColors(t *testing.T) {
 
 func TestOrderOfLayers(t *testing.T) {
 	f := edit(document(label(1, "3"), ""), ofdbuild.PageFile, "</Content>",
-		`<Layer Type="Background">`+label(1, "2")+`</Layer></Content><Template TemplateID="8" ZOrder="Foreground"/><Template TemplateID="9"/>`)
-	f = edit(f, rootFile, "</ofd:CommonData>", `<TemplatePage ID="8" BaseLoc="front.XML"/><TemplatePage ID="9" BaseLoc="Back.xml"/></ofd:CommonData>`)
-	p := must(firstPage(t, f.With("Doc_0/Front.xml", sheet(label(1, "4"))).With("Doc_0/Back.xml", sheet(label(1, "1")))))
+		`<Layer Type="Background">`+label(1, "2")+
+			`</Layer></Content><Template TemplateID="8" ZOrder="Foreground"/><Template TemplateID="9"/>`)
+	f = edit(
+		f,
+		rootFile,
+		"</ofd:CommonData>",
+		`<TemplatePage ID="8" BaseLoc="front.XML"/><TemplatePage ID="9" BaseLoc="Back.xml"/></ofd:CommonData>`,
+	)
+	p := must(firstPage(
+		t,
+		f.With("Doc_0/Front.xml", sheet(label(1, "4"))).With("Doc_0/Back.xml", sheet(label(1, "1"))),
+	))
 	if textOf(p) != "1234" || codes(p) != "" {
 		t.Errorf("drawn in the order %s, omitted %q; want 1234", textOf(p), codes(p))
 	}
@@ -117,8 +136,14 @@ func TestOrderOfLayers(t *testing.T) {
 
 func TestPagesKeepTheirOwnResources(t *testing.T) {
 	f := edit(document(photo, ""), rootFile, "</ofd:Pages>", `<Page ID="2" BaseLoc="Second.xml"/></ofd:Pages>`).
-		With("Doc_0/Second.xml", bytes.Replace(sheet(photo), []byte("<Area>"), []byte("<PageRes>Own.xml</PageRes><Area>"), 1)).
-		With("Doc_0/Own.xml", []byte(`<Res><All><MultiMedia ID="2"><MediaFile>own.png</MediaFile></MultiMedia></All></Res>`)).With("Doc_0/own.png", grey(9, 9))
+		With(
+			"Doc_0/Second.xml",
+			bytes.Replace(sheet(photo), []byte("<Area>"), []byte("<PageRes>Own.xml</PageRes><Area>"), 1),
+		).
+		With(
+			"Doc_0/Own.xml",
+			[]byte(`<Res><All><MultiMedia ID="2"><MediaFile>own.png</MediaFile></MultiMedia></All></Res>`),
+		).With("Doc_0/own.png", grey(9, 9))
 	d := must(draw.OpenUnsigned(f.Zip(t), nil))
 	for _, c := range []struct{ page, width int }{{1, 3}, {2, 9}, {1, 3}} {
 		if got := must(d.Page(c.page)).Elements[0].(*draw.Picture).Image.Width; got != c.width {
@@ -141,7 +166,8 @@ func TestImageTypes(t *testing.T) {
 		m := must(firstPage(t, document(photo, "").With(photoFile, data.Bytes()))).Elements[0].(*draw.Picture).Image
 		c, kind, err := image.DecodeConfig(bytes.NewReader(m.Data))
 		if err != nil || kind != m.Type || !strings.HasSuffix(name, kind) || c.Width != 5 || m.Height != 7 {
-			t.Errorf("%s: an image of type %s with %s of %d × %d pixels, %v", name, m.Type, kind, c.Width, m.Height, err)
+			t.Errorf("%s: an image of type %s with %s of %d × %d pixels, %v",
+				name, m.Type, kind, c.Width, m.Height, err)
 		}
 	}
 }
@@ -180,12 +206,39 @@ func TestSampler(t *testing.T) {
 	}
 	dot := `<PathObject Fill="true" Stroke="false"><FillColor Value="0 128 0"/><AbbreviatedData>M 0 1 A 1 1 0 1 1 1 2 C</AbbreviatedData></PathObject>`
 	p := must(firstPage(t, document(label(1, "&#xe863;&#xf0123;&#x85;&#x10abcd;&#xf5679;𠅤&#x2fff0;&#x3fff0; WAX wax")+
-		at("5", "30", filled(`<FillColor><AxialShd StartPoint="2 2" EndPoint="8 8" Extend="3">`+redToBlue+`</AxialShd></FillColor>`))+
-		at("30", "30", filled(`<FillColor><RadialShd StartPoint="4 4" EndPoint="5 5" EndRadius="5">`+redToBlue+`</RadialShd></FillColor>`))+
-		at("55", "30", filled(`<FillColor><Pattern Width="2.5" Height="2.5"><CellContent>`+dot+`</CellContent></Pattern></FillColor>`))+
+		at(
+			"5",
+			"30",
+			filled(
+				`<FillColor><AxialShd StartPoint="2 2" EndPoint="8 8" Extend="3">`+redToBlue+`</AxialShd></FillColor>`,
+			),
+		)+
+		at(
+			"30",
+			"30",
+			filled(
+				`<FillColor><RadialShd StartPoint="4 4" EndPoint="5 5" EndRadius="5">`+redToBlue+
+					`</RadialShd></FillColor>`,
+			),
+		)+
+		at(
+			"55",
+			"30",
+			filled(
+				`<FillColor><Pattern Width="2.5" Height="2.5"><CellContent>`+dot+`</CellContent></Pattern></FillColor>`,
+			),
+		)+
 		at("5", "60", `<TextObject Size="3" ReadDirection="90"><TextCode X="0" Y="3">竖排字</TextCode></TextObject>`)+
-		at("30", "60", `<TextObject Size="3" ReadDirection="90" CharDirection="90"><TextCode X="1" Y="0">横卧字</TextCode></TextObject>`)+
-		at("55", "60", `<TextObject Size="4" Font="3" Stroke="true" Fill="false" LineWidth="0.1"><TextCode Y="4">Go字</TextCode></TextObject>`),
+		at(
+			"30",
+			"60",
+			`<TextObject Size="3" ReadDirection="90" CharDirection="90"><TextCode X="1" Y="0">横卧字</TextCode></TextObject>`,
+		)+
+		at(
+			"55",
+			"60",
+			`<TextObject Size="4" Font="3" Stroke="true" Fill="false" LineWidth="0.1"><TextCode Y="4">Go字</TextCode></TextObject>`,
+		),
 		colors).With(fontFile, goRegular)))
 	keep(t, "sampler", p)
 	if codes(p) != "private-character" {

@@ -43,7 +43,11 @@ type pageTotals struct {
 func (t *pageTotals) omit(o Omission) { t.omitted[o] = true }
 
 func (t *pageTotals) tooLarge() bool {
-	return t.elements > maxElements || t.segments > maxSegments || t.pixels > MaxPixels || t.imageBytes > maxImageBytes || t.tooDeep
+	return t.elements > maxElements ||
+		t.segments > maxSegments ||
+		t.pixels > MaxPixels ||
+		t.imageBytes > maxImageBytes ||
+		t.tooDeep
 }
 
 // addElement counts an element, and reports whether drawing may go on. The price includes writing it out.
@@ -76,8 +80,11 @@ func (d *Document) Page(n int) (*Page, error) {
 		return nil, err
 	}
 	if w.tooLarge() {
-		return nil, trust.Refuse(trust.TooLarge, "page %d has more than %d elements, %d segments, %d pixels, %d bytes of images or %d levels",
-			n, maxElements, maxSegments, MaxPixels, maxImageBytes, maxNesting)
+		return nil, trust.Refuse(
+			trust.TooLarge,
+			"page %d has more than %d elements, %d segments, %d pixels, %d bytes of images or %d levels",
+			n, maxElements, maxSegments, MaxPixels, maxImageBytes, maxNesting,
+		)
 	}
 	if d.files.Partial {
 		w.omit(unsignedPart)

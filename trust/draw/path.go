@@ -64,7 +64,10 @@ func (p Path) pen() (x, y float64) {
 
 func (p Path) quadratic(v []float64) Path {
 	x, y := p.pen()
-	return append(p, Segment{Curve, []float64{(x + 2*v[0]) / 3, (y + 2*v[1]) / 3, (v[2] + 2*v[0]) / 3, (v[3] + 2*v[1]) / 3, v[2], v[3]}})
+	return append(p, Segment{
+		Curve,
+		[]float64{(x + 2*v[0]) / 3, (y + 2*v[1]) / 3, (v[2] + 2*v[0]) / 3, (v[3] + 2*v[1]) / 3, v[2], v[3]},
+	})
 }
 
 // arc appends an elliptic arc as four curves. v has the radii, the tilt, "large", "clockwise" and the end.

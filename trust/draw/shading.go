@@ -82,7 +82,12 @@ func (d *drawing) shading(c *node, e extent, at place) []Element {
 }
 
 // bands paints a gradient as plain colours. Bit 0 of extend continues it before its start, and bit 1 beyond its end.
-func (d *drawing) bands(band func(t0, t1 float64) Path, colors stops, count, extend int, at place) (elements []Element) {
+func (d *drawing) bands(
+	band func(t0, t1 float64) Path,
+	colors stops,
+	count, extend int,
+	at place,
+) (elements []Element) {
 	var edges []float64
 	for i := 0; i <= count; i++ {
 		edges = append(edges, float64(i)/float64(count))
@@ -142,7 +147,13 @@ func radial(from, to box, e extent) func(t0, t1 float64) Path {
 		if t > 1 {
 			r += reach(to, e)
 		}
-		return append(Path{{Move, []float64{x - r, y}}}.arc([]float64{r, r, 0, 0, 1, x + r, y}).arc([]float64{r, r, 0, 0, 1, x - r, y}), Segment{Op: Close})
+		return append(
+			Path{{
+				Move,
+				[]float64{x - r, y},
+			}}.arc([]float64{r, r, 0, 0, 1, x + r, y}).arc([]float64{r, r, 0, 0, 1, x - r, y}),
+			Segment{Op: Close},
+		)
 	}
 	return func(t0, t1 float64) Path { return append(circle(t0), circle(t1)...) }
 }
@@ -176,7 +187,10 @@ func (d *drawing) pattern(p *node, e extent, at place) (elements []Element) {
 	at.repeated = true
 	for i := 0; i < int(columns*rows) && d.addElement(); i++ {
 		here := at.within(shift((left+float64(i%int(columns)))*dx, (top+float64(i/int(columns)))*dy))
-		elements = append(elements, &Group{Clip: cell.path().Moved(here.matrix), Elements: d.block(d.use(p).one("CellContent"), here)})
+		elements = append(elements, &Group{
+			Clip:     cell.path().Moved(here.matrix),
+			Elements: d.block(d.use(p).one("CellContent"), here),
+		})
 	}
 	return elements
 }

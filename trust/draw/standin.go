@@ -7,8 +7,9 @@ const standInSegments = 5 + 6*8
 
 // digitStrokes gives each hexadecimal digit as one line through the points of a grid. The points are numbered by rows, two to a row.
 var digitStrokes = map[rune]string{
-	'0': "01540", '1': "15", '2': "013245", '3': "0132354", '4': "023135", '5': "102354", '6': "104532", '7': "015",
-	'8': "0154023", '9': "320154", 'A': "401532", 'B': "04532", 'C': "1045", 'D': "15423", 'E': "1023245", 'F': "102324",
+	'0': "01540", '1': "15", '2': "013245", '3': "0132354", '4': "023135", '5': "102354", '6': "104532",
+	'7': "015", '8': "0154023", '9': "320154", 'A': "401532", 'B': "04532", 'C': "1045", 'D': "15423",
+	'E': "1023245", 'F': "102324",
 }
 
 // frame is the em square of a Chinese character, a little smaller.

@@ -31,8 +31,13 @@ type svg struct {
 // SVG returns the page for an <img> element. It has no script, link, style sheet or font. Characters are written as numeric references.
 func (p *Page) SVG() []byte {
 	s := &svg{images: map[*Image]int{}}
-	fmt.Fprintf(s, `<svg xmlns="http://www.w3.org/2000/svg" width="%smm" height="%smm" viewBox="0 0 %s" style="image-orientation:none">`,
-		format(3, p.Width), format(3, p.Height), format(3, p.Width, p.Height))
+	fmt.Fprintf(
+		s,
+		`<svg xmlns="http://www.w3.org/2000/svg" width="%smm" height="%smm" viewBox="0 0 %s" style="image-orientation:none">`,
+		format(3, p.Width),
+		format(3, p.Height),
+		format(3, p.Width, p.Height),
+	)
 	s.WriteString(`<rect width="100%" height="100%" fill="#fff"/>`)
 	s.elements(p.Elements)
 	s.WriteString("</svg>\n")
@@ -58,7 +63,8 @@ func (s *svg) group(g *Group) {
 	attributes := ""
 	if g.Clip != nil {
 		s.clips++
-		fmt.Fprintf(s, `<clipPath id="c%d"><path d="%s"%s/></clipPath>`, s.clips, g.Clip.svg(3), when(g.EvenOdd, ` clip-rule="evenodd"`))
+		fmt.Fprintf(s, `<clipPath id="c%d"><path d="%s"%s/></clipPath>`,
+			s.clips, g.Clip.svg(3), when(g.EvenOdd, ` clip-rule="evenodd"`))
 		attributes = fmt.Sprintf(` clip-path="url(#c%d)"`, s.clips)
 	}
 	fmt.Fprintf(s, "<g%s%s>", attributes, when(g.Multiply, ` style="mix-blend-mode:multiply"`))
@@ -69,11 +75,16 @@ func (s *svg) group(g *Group) {
 func (s *svg) picture(p *Picture) {
 	if m := p.Image; s.images[m] == 0 {
 		s.images[m] = len(s.images) + 1
-		fmt.Fprintf(s, `<defs><image id="p%d" width="1" height="1" preserveAspectRatio="none" href="data:image/%s;base64,`, s.images[m], m.Type)
+		fmt.Fprintf(
+			s,
+			`<defs><image id="p%d" width="1" height="1" preserveAspectRatio="none" href="data:image/%s;base64,`,
+			s.images[m], m.Type,
+		)
 		s.Write(base64.StdEncoding.AppendEncode(s.AvailableBuffer(), m.Data))
 		s.WriteString(`"/></defs>`)
 	}
-	fmt.Fprintf(s, `<use href="#p%d"%s%s/>`, s.images[p.Image], p.Matrix.svg(), when(p.Alpha < 1, ` opacity="`+format(3, p.Alpha)+`"`))
+	fmt.Fprintf(s, `<use href="#p%d"%s%s/>`,
+		s.images[p.Image], p.Matrix.svg(), when(p.Alpha < 1, ` opacity="`+format(3, p.Alpha)+`"`))
 }
 
 // text draws characters at 100 units and scales them down, which keeps clear of a browser's smallest font size.
@@ -85,8 +96,15 @@ func (s *svg) text(t *Text) {
 	if ink.A == 0 {
 		ink = t.Paint.Stroke
 	}
-	fmt.Fprintf(s, `<g%s font-size="100" font-family="%s"%s%s%s>`, t.Matrix.svg(), cssFamilies[t.Family],
-		when(t.Bold, ` font-weight="bold"`), when(t.Italic, ` font-style="italic"`), t.Paint.svg(100/stretch(t.Glyphs[0].Matrix)))
+	fmt.Fprintf(
+		s,
+		`<g%s font-size="100" font-family="%s"%s%s%s>`,
+		t.Matrix.svg(),
+		cssFamilies[t.Family],
+		when(t.Bold, ` font-weight="bold"`),
+		when(t.Italic, ` font-style="italic"`),
+		t.Paint.svg(100/stretch(t.Glyphs[0].Matrix)),
+	)
 	var outlines Path
 	for _, g := range t.Glyphs {
 		char, _ := utf8.DecodeRuneInString(g.Chars)
@@ -97,7 +115,10 @@ func (s *svg) text(t *Text) {
 		case shapeless(char):
 			s.lines(standIn(char), scale(g.Width, 1).Then(g.Matrix), ink, 0.04)
 		default:
-			squeeze := when(g.Width < 1 && t.Family != Courier && wide(char), ` textLength="`+format(0, 100*g.Width)+`" lengthAdjust="spacingAndGlyphs"`)
+			squeeze := when(
+				g.Width < 1 && t.Family != Courier && wide(char),
+				` textLength="`+format(0, 100*g.Width)+`" lengthAdjust="spacingAndGlyphs"`,
+			)
 			fmt.Fprintf(s, `<text%s%s>&#%d;</text>`, scale(0.01, 0.01).Then(g.Matrix).svg(), squeeze, char)
 			if rare(char) {
 				s.lines(frame.grown(0.04).path(), g.Matrix, ink, 0.015)
@@ -105,13 +126,15 @@ func (s *svg) text(t *Text) {
 		}
 	}
 	if outlines != nil {
-		fmt.Fprintf(s, `<path d="%s"%s/>`, outlines.svg(digitsUnder(t.Matrix)), when(t.Paint.Stroke.A > 0, t.Paint.svg(1)))
+		fmt.Fprintf(s, `<path d="%s"%s/>`,
+			outlines.svg(digitsUnder(t.Matrix)), when(t.Paint.Stroke.A > 0, t.Paint.svg(1)))
 	}
 	s.WriteString("</g>")
 }
 
 func (s *svg) lines(p Path, m Matrix, ink Color, width float64) {
-	fmt.Fprintf(s, `<path%s d="%s" fill="none" stroke="%s" stroke-width="%g" stroke-dasharray="none"/>`, m.svg(), p.svg(3), ink.svg(), width)
+	fmt.Fprintf(s, `<path%s d="%s" fill="none" stroke="%s" stroke-width="%g" stroke-dasharray="none"/>`,
+		m.svg(), p.svg(3), ink.svg(), width)
 }
 
 // wide reports whether a Latin character of a proportional font is clearly wider than half an em.
@@ -159,8 +182,14 @@ func (p Paint) svg(factor float64) string {
 	if p.Stroke.A == 0 {
 		return s
 	}
-	s += fmt.Sprintf(` stroke="%s" stroke-width="%s" stroke-linejoin="%s" stroke-linecap="%s" stroke-miterlimit="%s"`, p.Stroke.svg(),
-		format(5, p.Width*factor), []string{"miter", "round", "bevel"}[p.Join], []string{"butt", "round", "square"}[p.Cap], format(3, p.MiterLimit))
+	s += fmt.Sprintf(
+		` stroke="%s" stroke-width="%s" stroke-linejoin="%s" stroke-linecap="%s" stroke-miterlimit="%s"`,
+		p.Stroke.svg(),
+		format(5, p.Width*factor),
+		[]string{"miter", "round", "bevel"}[p.Join],
+		[]string{"butt", "round", "square"}[p.Cap],
+		format(3, p.MiterLimit),
+	)
 	if p.Dashes == nil {
 		return s
 	}
@@ -168,7 +197,9 @@ func (p Paint) svg(factor float64) string {
 	for i, dash := range p.Dashes {
 		dashes[i] = dash * factor
 	}
-	return s + fmt.Sprintf(` stroke-dasharray="%s" stroke-dashoffset="%s"`, format(3, dashes...), format(3, p.DashOffset*factor))
+	return s +
+		fmt.Sprintf(` stroke-dasharray="%s" stroke-dashoffset="%s"`,
+			format(3, dashes...), format(3, p.DashOffset*factor))
 }
 
 func format(digits int, values ...float64) string { return string(appendNumbers(nil, digits, values)) }

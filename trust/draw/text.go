@@ -41,7 +41,8 @@ func (f Family) width(char rune) float64 {
 
 // shapeless reports whether no font can be trusted to show a character. unicode.IsGraphic would also exclude new characters of names.
 func shapeless(char rune) bool {
-	return !unicode.IsSpace(char) && (unicode.In(char, unicode.Co, unicode.Cc, unicode.Noncharacter_Code_Point) || char == unicode.ReplacementChar)
+	return !unicode.IsSpace(char) &&
+		(unicode.In(char, unicode.Co, unicode.Cc, unicode.Noncharacter_Code_Point) || char == unicode.ReplacementChar)
 }
 
 // A cell is one position of a text.
@@ -79,7 +80,14 @@ func (d *drawing) text(n *node, at place) []Element {
 	}
 	direction := func(name string) Matrix { return turn(number(n.attr(name), 0) * math.Pi / 180) }
 	em := scale(size*number(n.attr("HScale"), 1), size)
-	t := &typesetter{d, run, d.embedded(entry), em.Then(direction("CharDirection")), em.Then(direction("ReadDirection")), map[int]*node{}}
+	t := &typesetter{
+		d,
+		run,
+		d.embedded(entry),
+		em.Then(direction("CharDirection")),
+		em.Then(direction("ReadDirection")),
+		map[int]*node{},
+	}
 	t.set(t.codes(n))
 	if len(run.Glyphs) == 0 {
 		return nil

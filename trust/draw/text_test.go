@@ -39,7 +39,10 @@ func TestPlacesOfGlyphs(t *testing.T) {
 			t.Errorf("%s stands at %s, want %s", object, got, want)
 		}
 	}
-	turned := must(firstPage(t, document(`<TextObject Size="4" CharDirection="90"><TextCode>甲</TextCode></TextObject>`, "")))
+	turned := must(firstPage(
+		t,
+		document(`<TextObject Size="4" CharDirection="90"><TextCode>甲</TextCode></TextObject>`, ""),
+	))
 	if got := rounded(glyphs(turned)[0].Matrix[:4]...); got != "0 4 -4 0 " {
 		t.Errorf("a turned glyph has the matrix %s, want a quarter turn clockwise", got)
 	}
@@ -61,7 +64,8 @@ func TestNoCharacterIsLost(t *testing.T) {
 		texts := bytes.Count(svg, []byte("<text"))
 		paths := bytes.Count(svg, []byte("<path"))
 		if textOf(p) != c.text || codes(p) != c.omitted || texts != c.texts || paths != c.paths {
-			t.Errorf("%+q gives %+q, omitted %q, %d texts and %d paths; want %+v", c.text, textOf(p), codes(p), texts, paths, c)
+			t.Errorf("%+q gives %+q, omitted %q, %d texts and %d paths; want %+v",
+				c.text, textOf(p), codes(p), texts, paths, c)
 		}
 	}
 }
@@ -96,17 +100,25 @@ func cidFont(charstring []byte, subroutines ...[]byte) []byte {
 		}
 		return bytes.Join([][]byte{{1, 0, 4, 2}, index([]byte("F")), index(top), index(), index(subroutines...)}, nil)
 	}
-	return bytes.Join([][]byte{head(len(head(0))), {0, 700 >> 8, 700 & 255}, {0, 0, 0}, index([]byte{139, 139, 18}), index([]byte{14}, charstring)}, nil)
+	return bytes.Join([][]byte{
+		head(len(head(0))),
+		{0, 700 >> 8, 700 & 255},
+		{0, 0, 0},
+		index([]byte{139, 139, 18}),
+		index([]byte{14}, charstring),
+	}, nil)
 }
 
 var triangle = []byte{139, 139, 21, 239, 139, 139, 239, 5, 14}
 
 func numbered(position, count int, glyphs ...any) string {
-	return fmt.Sprintf(`<CGTransform CodePosition="%d" CodeCount="%d"><Glyphs>%s</Glyphs></CGTransform>`, position, count, fmt.Sprint(glyphs...))
+	return fmt.Sprintf(`<CGTransform CodePosition="%d" CodeCount="%d"><Glyphs>%s</Glyphs></CGTransform>`,
+		position, count, fmt.Sprint(glyphs...))
 }
 
 func embedded(content string) string {
-	return `<TextObject Boundary="10 10 80 8" Font="3" Size="6">` + strings.NewReplacer("[", `<TextCode Y="6">`, "]", "</TextCode>").Replace(content) + `</TextObject>`
+	return `<TextObject Boundary="10 10 80 8" Font="3" Size="6">` +
+		strings.NewReplacer("[", `<TextCode Y="6">`, "]", "</TextCode>").Replace(content) + `</TextObject>`
 }
 
 func TestEmbeddedFonts(t *testing.T) {
@@ -152,7 +164,13 @@ func TestEmbeddedFonts(t *testing.T) {
 }
 
 func TestFamilies(t *testing.T) {
-	for name, want := range map[string]draw.Family{"方正小标宋": draw.Song, "仿宋_GB2312": draw.FangSong, "KaiTi": draw.Kai, "微软雅黑": draw.Hei, "Courier New": draw.Courier} {
+	for name, want := range map[string]draw.Family{
+		"方正小标宋":       draw.Song,
+		"仿宋_GB2312":   draw.FangSong,
+		"KaiTi":       draw.Kai,
+		"微软雅黑":        draw.Hei,
+		"Courier New": draw.Courier,
+	} {
 		p := must(firstPage(t, document(label(9, "甲"), `<Font ID="9" FontName="`+name+`"/>`)))
 		if got := p.Elements[0].(*draw.Text).Family; got != want {
 			t.Errorf("the family of %s = %d, want %d", name, got, want)

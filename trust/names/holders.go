@@ -42,7 +42,8 @@ func HeldBy(stated query.Holder, holders []query.Holder) query.Match {
 	best := query.Different
 	for _, own := range holders {
 		own.NumberType = strings.TrimSpace(own.NumberType)
-		if (stated.NumberType != "" && own.NumberType != "" && stated.NumberType != own.NumberType) || otherPapers(stated, own) {
+		if (stated.NumberType != "" && own.NumberType != "" && stated.NumberType != own.NumberType) ||
+			otherPapers(stated, own) {
 			continue
 		}
 		match := query.Same

@@ -30,14 +30,18 @@ func TestHeldBy(t *testing.T) {
 		"nothing is stored":            {fields{"甲"}, fields{}, query.CannotTell},
 		"a masked name":                {fields{"甲*"}, fields{"甲*"}, query.CannotTell},
 		"an invisible name":            {fields{"\u200b"}, fields{"甲"}, query.CannotTell},
-		"a co-owner":                   {fields{"乙", two, "111"}, fields{"甲, 乙", one + "，" + two, "111"}, query.Same},
-		"halves of two owners":         {fields{"甲", two}, fields{"甲、乙", one + "、" + two}, query.Different},
-		"co-owners without numbers":    {fields{"乙"}, fields{"甲*,乙"}, query.Same},
-		"none of them":                 {fields{"丙"}, fields{"甲,乙"}, query.Different},
-		"co-owners with one number":    {fields{"乙", one}, fields{"甲,乙", one}, query.CannotTell},
-		"more names than numbers":      {fields{"甲", one}, fields{"甲,乙,丙", one + "," + two}, query.CannotTell},
-		"a company with a comma":       {fields{"A Co., Ltd", "9"}, fields{"A Co., Ltd", "9"}, query.Same},
-		"a part of its name":           {fields{"Ltd"}, fields{"A Co., Ltd", "9"}, query.CannotTell},
+		"a co-owner": {
+			fields{"乙", two, "111"},
+			fields{"甲, 乙", one + "，" + two, "111"},
+			query.Same,
+		},
+		"halves of two owners":      {fields{"甲", two}, fields{"甲、乙", one + "、" + two}, query.Different},
+		"co-owners without numbers": {fields{"乙"}, fields{"甲*,乙"}, query.Same},
+		"none of them":              {fields{"丙"}, fields{"甲,乙"}, query.Different},
+		"co-owners with one number": {fields{"乙", one}, fields{"甲,乙", one}, query.CannotTell},
+		"more names than numbers":   {fields{"甲", one}, fields{"甲,乙,丙", one + "," + two}, query.CannotTell},
+		"a company with a comma":    {fields{"A Co., Ltd", "9"}, fields{"A Co., Ltd", "9"}, query.Same},
+		"a part of its name":        {fields{"Ltd"}, fields{"A Co., Ltd", "9"}, query.CannotTell},
 	} {
 		if got := names.HeldBy(holder(c.stated), names.Holders(holder(c.stored))); got != c.want {
 			t.Errorf("%s: HeldBy(%q, %q) = %s, want %s", what, c.stated, c.stored, got, c.want)

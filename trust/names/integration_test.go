@@ -47,7 +47,11 @@ func TestTableAgainstOtherPrograms(t *testing.T) {
 	if err := os.WriteFile(java, []byte(javaPairs), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for _, command := range [][]string{{"java", java}, {"python3", "-X", "utf8", "-c", pythonPairs}, {"perl", "-CS", "-e", perlPairs}} {
+	for _, command := range [][]string{
+		{"java", java},
+		{"python3", "-X", "utf8", "-c", pythonPairs},
+		{"perl", "-CS", "-e", perlPairs},
+	} {
 		t.Run(command[0], func(t *testing.T) {
 			for line := range strings.Lines(output(t, command...)) {
 				if a, b, _ := strings.Cut(line, "\t"); names.Key(a) != names.Key(b) {

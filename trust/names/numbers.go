@@ -97,7 +97,8 @@ func Impossible(h query.Holder) bool {
 	if _, err := identifier.ParseUSCC(number); err == nil {
 		return false
 	}
-	return (h.NumberType == CitizenType && len(number) != taiwanLength) || (h.NumberType == "" && len(number) == citizenLength)
+	return (h.NumberType == CitizenType && len(number) != taiwanLength) ||
+		(h.NumberType == "" && len(number) == citizenLength)
 }
 
 // isCitizen ignores the region, because foreigners' cards start with 9.

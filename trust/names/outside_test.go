@@ -13,7 +13,8 @@ import (
 func TestHanAgainstNorm(t *testing.T) {
 	for r := rune(0x2e80); r < 0x40000; r++ {
 		s := string(r)
-		if (unicode.Is(unicode.Ideographic, r) && (r < 0x3038 || r > 0x303a)) || unicode.Is(unicode.Radical, r) { // not Hangzhou numerals
+		// not Hangzhou numerals
+		if (unicode.Is(unicode.Ideographic, r) && (r < 0x3038 || r > 0x303a)) || unicode.Is(unicode.Radical, r) {
 			if got, want := names.Key(s), norm.NFKC.String(s); got != want {
 				t.Errorf("Key(%U) = %+q, want %+q", r, got, want)
 			}

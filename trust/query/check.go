@@ -37,12 +37,26 @@ func NewID() string {
 // names the member and omits its value.
 func (q *Query) Check() error {
 	return cmp.Or(
-		require(len(q.ID) == idDigits && characters.Only(q.ID, characters.Digits+"abcdef", idDigits), "id", "32 lowercase hex digits"),
+		require(
+			len(q.ID) == idDigits && characters.Only(q.ID, characters.Digits+"abcdef", idDigits),
+			"id",
+			"32 lowercase hex digits",
+		),
 		require(q.Time > 0 && q.Until >= 0, "time, until", "a time after 1970"),
 		require(q.From.Valid() && q.Home.Valid(), "from, home", "a province code"),
-		require(slices.Contains([]Operation{Search, Info, Compare, Copy, Status, Identity, Consent, Objection, Code}, q.Operation), "operation", "a known one"),
+		require(
+			slices.Contains([]Operation{
+				Search, Info, Compare, Copy, Status, Identity, Consent, Objection, Code,
+			}, q.Operation),
+			"operation",
+			"a known one",
+		),
 		checkText("authority", MaxText, string(q.Authority)),
-		require(q.AuthorityName == "" || IsName(q.AuthorityName), "authorityName", "a plain name of at most 64 characters"),
+		require(
+			q.AuthorityName == "" || IsName(q.AuthorityName),
+			"authorityName",
+			"a plain name of at most 64 characters",
+		),
 		checkText("purpose", MaxPurpose, q.Purpose),
 		checkText("clerk", MaxText, q.Clerk),
 		checkText("matter", MaxText, q.Matter.Code, q.Matter.Name),
@@ -74,12 +88,22 @@ func (a *Answer) Check() error {
 		return s == "" || characters.Only(s, characters.Digits+characters.Lower+"-", maxCode)
 	}
 	return cmp.Or(
-		require(slices.Contains([]Outcome{Answered, NotFound, NotAllowed, NotProvided, Malformed, Limited, TryLater}, a.Outcome), "outcome", "a known one"),
+		require(
+			slices.Contains([]Outcome{
+				Answered, NotFound, NotAllowed, NotProvided, Malformed, Limited, TryLater,
+			}, a.Outcome),
+			"outcome",
+			"a known one",
+		),
 		require(slices.Contains([]Match{"", Same, Different, NoRecord, CannotTell}, a.Match), "match", "a known one"),
 		require(code(a.Reason) && code(a.Status), "reason, status", "at most 64 of [a-z0-9-]"),
 		checkFormat(a.Format),
 		require(len(a.File) <= MaxFile, "file", "at most 8 MiB"),
-		require(a.Outcome == Answered || len(a.File)+len(a.Fields)+len(a.Found) == 0, "file, fields, found", "none unless the outcome is answered"),
+		require(
+			a.Outcome == Answered || len(a.File)+len(a.Fields)+len(a.Found) == 0,
+			"file, fields, found",
+			"none unless the outcome is answered",
+		),
 	)
 }
 

@@ -101,7 +101,8 @@ func (q *Query) checkBetween(from, home trust.Province) error {
 
 func (s *Cipher) encrypt(content any, answers trust.Digest, to *list.List) (*Message, error) {
 	if s.signer == nil || to.EncryptionKey == nil {
-		return nil, trust.Refuse(trust.UnknownKey, "want an operator key of %s and an encryption key of %s", s.own, to.Province)
+		return nil, trust.Refuse(trust.UnknownKey, "want an operator key of %s and an encryption key of %s",
+			s.own, to.Province)
 	}
 	plain, err := strictjson.Marshal(content)
 	if err != nil {
@@ -181,7 +182,8 @@ func (s *Cipher) keyFor(to *list.List) (*sendingKey, error) {
 func (s *Cipher) unwrap(h *header) (*sm4.Cipher, error) {
 	private := s.decrypter(h.Recipient)
 	if private == nil {
-		return nil, trust.Refuse(trust.UnknownKey, "encryption key %s of %s is not configured", h.Recipient.Short(), s.own)
+		return nil, trust.Refuse(trust.UnknownKey, "encryption key %s of %s is not configured",
+			h.Recipient.Short(), s.own)
 	}
 	s.mu.Lock()
 	cipher := s.unwrapped[h.Key]

@@ -63,7 +63,10 @@ func TestRoundTrip(t *testing.T) {
 		}
 	}
 	for _, a := range []Answer{
-		{Outcome: Answered, Match: Same}, {Outcome: Answered, Match: Different}, {Outcome: NotFound}, {Outcome: Answered, File: make([]byte, MaxFile)},
+		{Outcome: Answered, Match: Same},
+		{Outcome: Answered, Match: Different},
+		{Outcome: NotFound},
+		{Outcome: Answered, File: make([]byte, MaxFile)},
 	} {
 		reply := trusttest.Must(home.EncryptAnswer(&a, m, requester.list))
 		if got, err := requester.OpenAnswer(reply, m, home.list); err != nil || !reflect.DeepEqual(got, a) {
@@ -82,7 +85,11 @@ func TestForgeries(t *testing.T) {
 		return err
 	}
 	answer := func(by party, to *Message) error {
-		_, err := requester.OpenAnswer(trusttest.Must(by.EncryptAnswer(&Answer{Outcome: NotFound}, to, requester.list)), m, home.list)
+		_, err := requester.OpenAnswer(
+			trusttest.Must(by.EncryptAnswer(&Answer{Outcome: NotFound}, to, requester.list)),
+			m,
+			home.list,
+		)
 		return err
 	}
 	h := m.header
@@ -90,7 +97,10 @@ func TestForgeries(t *testing.T) {
 	h.Signer = third.signer.Public().ID()
 	stolen := append(trusttest.Must(binary.Append(nil, binary.BigEndian, h)), m.signed()[headerSize:]...)
 	stolen = append(stolen, trusttest.Must(third.signer.SignRaw(stolen))...)
-	closed := &list.List{Province: requester.own, OperatorStatusKeys: []list.StatusKey{{Key: requester.signer.Public(), Until: new(uint64(9))}}}
+	closed := &list.List{
+		Province:           requester.own,
+		OperatorStatusKeys: []list.StatusKey{{Key: requester.signer.Public(), Until: new(uint64(9))}},
+	}
 	for name, c := range map[string]struct {
 		err  error
 		want trust.RefusalCode
@@ -99,11 +109,21 @@ func TestForgeries(t *testing.T) {
 		"opened without the key":       {open(newParty("820000"), m, requester.list), trust.UnknownKey},
 		"signed anew by a third party": {open(home, trusttest.Must(ReadMessage(stolen)), third.list), trust.Malformed},
 		"signed with a closed key":     {open(home, m, closed), trust.UnknownKey},
-		"another requester inside":     {open(home, trusttest.Must(third.encrypt(sample(), trust.Digest{}, home.list)), third.list), trust.ForeignProvince},
-		"unknown member":               {open(home, trusttest.Must(requester.encrypt(map[string]int{"示例": 1}, trust.Digest{}, home.list)), requester.list), trust.Malformed},
-		"answered by a third party":    {answer(third, m), trust.ForeignProvince},
-		"answered by an impostor":      {answer(newParty("820000"), m), trust.UnknownKey},
-		"answer to another query":      {answer(home, encrypted(sample())), trust.DigestMismatch},
+		"another requester inside": {
+			open(home, trusttest.Must(third.encrypt(sample(), trust.Digest{}, home.list)), third.list),
+			trust.ForeignProvince,
+		},
+		"unknown member": {
+			open(
+				home,
+				trusttest.Must(requester.encrypt(map[string]int{"示例": 1}, trust.Digest{}, home.list)),
+				requester.list,
+			),
+			trust.Malformed,
+		},
+		"answered by a third party": {answer(third, m), trust.ForeignProvince},
+		"answered by an impostor":   {answer(newParty("820000"), m), trust.UnknownKey},
+		"answer to another query":   {answer(home, encrypted(sample())), trust.DigestMismatch},
 	} {
 		if r, ok := trust.AsRefusal(c.err); !ok || r.Code != c.want || strings.Contains(c.err.Error(), "示例") {
 			t.Errorf("%s: %v, want %s without content", name, c.err, c.want)
@@ -176,13 +196,21 @@ func BenchmarkExchange(b *testing.B) {
 	for b.Loop() {
 		m := encrypted(sample())
 		trusttest.Must(home.OpenQuery(m, requester.list))
-		trusttest.Must(requester.OpenAnswer(trusttest.Must(home.EncryptAnswer(&Answer{Outcome: Answered}, m, requester.list)), m, home.list))
+		trusttest.Must(requester.OpenAnswer(
+			trusttest.Must(home.EncryptAnswer(&Answer{Outcome: Answered}, m, requester.list)),
+			m,
+			home.list,
+		))
 	}
 }
 
 func TestAnswerWithTooManyValues(t *testing.T) {
 	m := encrypted(sample())
-	reply := trusttest.Must(home.EncryptAnswer(&Answer{Outcome: Answered, Found: make([]Found, maxCommas/2)}, m, requester.list))
+	reply := trusttest.Must(home.EncryptAnswer(
+		&Answer{Outcome: Answered, Found: make([]Found, maxCommas/2)},
+		m,
+		requester.list,
+	))
 	if a, err := requester.OpenAnswer(reply, m, home.list); err == nil {
 		t.Errorf("OpenAnswer accepted %d results", len(a.Found))
 	}

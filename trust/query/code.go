@@ -41,17 +41,25 @@ type CodeAnswer struct {
 
 // A Shown is what a home releases about one licence that a code stands for. It is personal data.
 type Shown struct {
-	Type          string            `json:"type"` // GB/T 36902
-	TypeName      string            `json:"typeName,omitempty"`
-	TypeNameEN    string            `json:"typeNameEn,omitempty"` // the requester's node sets it from the national catalogue
-	Authority     string            `json:"authority"`            // 统一社会信用代码 of the issuer, or the region code in its place
-	AuthorityName string            `json:"authorityName,omitempty"`
-	Status        string            `json:"status"`               // as in Answer
-	Reason        string            `json:"reason,omitempty"`     // why Status is unknown: the name of a verdict.Finding, as a hint
-	Holder        string            `json:"holder,omitempty"`     // the masked name, such as 张**
-	Fields        map[string]string `json:"fields,omitempty"`     // by the long names of GB/T 36903
-	Identifier    string            `json:"identifier,omitempty"` // only with HolderCode
-	HolderCode    string            `json:"holderCode,omitempty"` // for one Info or Copy query with the same purpose
+	Type     string `json:"type"` // GB/T 36902
+	TypeName string `json:"typeName,omitempty"`
+	// the requester's node sets it from the national catalogue
+	TypeNameEN string `json:"typeNameEn,omitempty"`
+	// 统一社会信用代码 of the issuer, or the region code in its place
+	Authority     string `json:"authority"`
+	AuthorityName string `json:"authorityName,omitempty"`
+	// as in Answer
+	Status string `json:"status"`
+	// why Status is unknown: the name of a verdict.Finding, as a hint
+	Reason string `json:"reason,omitempty"`
+	// the masked name, such as 张**
+	Holder string `json:"holder,omitempty"`
+	// by the long names of GB/T 36903
+	Fields map[string]string `json:"fields,omitempty"`
+	// only with HolderCode
+	Identifier string `json:"identifier,omitempty"`
+	// for one Info or Copy query with the same purpose
+	HolderCode string `json:"holderCode,omitempty"`
 }
 
 // Shown returns the licences in the answer to a Code query, or none if the outcome is not Answered. The error is a Malformed refusal
@@ -65,7 +73,11 @@ func (a *Answer) Shown() ([]Shown, error) {
 		return nil, trust.BadField("body", "want the licences of a code")
 	}
 	n := len(body.Licences)
-	err := require(n <= MaxShown && (n > 0) == (a.Match == "" || a.Match == Same), "licences", "1 to 32, or none without a match")
+	err := require(
+		n <= MaxShown && (n > 0) == (a.Match == "" || a.Match == Same),
+		"licences",
+		"1 to 32, or none without a match",
+	)
 	for _, l := range body.Licences {
 		err = cmp.Or(err, l.check())
 	}
@@ -82,10 +94,22 @@ func (l *Shown) check() error {
 	_, notUSCC := identifier.ParseUSCC(l.Authority)
 	_, placed := identifier.Home(l.Authority)
 	return cmp.Or(
-		require(len(l.Type) == typeLength && characters.Only(l.Type, characters.Digits+characters.Upper, typeLength), "type", "a type code"),
-		require(notUSCC == nil || (placed && characters.Only(l.Authority, characters.Digits+characters.Upper, MaxText)), "authority", "a code"),
+		require(
+			len(l.Type) == typeLength && characters.Only(l.Type, characters.Digits+characters.Upper, typeLength),
+			"type",
+			"a type code",
+		),
+		require(
+			notUSCC == nil || (placed && characters.Only(l.Authority, characters.Digits+characters.Upper, MaxText)),
+			"authority",
+			"a code",
+		),
 		require(characters.Only(l.Status, characters.Lower+"-", maxCode), "status", "at most 64 of [a-z-]"),
-		require(l.Reason == "" || characters.Only(l.Reason, characters.Lower+"-", maxCode), "reason", "at most 64 of [a-z-]"),
+		require(
+			l.Reason == "" || characters.Only(l.Reason, characters.Lower+"-", maxCode),
+			"reason",
+			"at most 64 of [a-z-]",
+		),
 		checkText("licences", MaxText, l.TypeName, l.AuthorityName, l.Holder, l.Identifier, l.HolderCode),
 		require(len(l.Fields) <= MaxFields, "fields", "at most 256 entries"),
 		checkText("fields", MaxText, slices.Collect(maps.Keys(l.Fields))...),

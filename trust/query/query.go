@@ -74,10 +74,11 @@ type Outcome string
 
 // The outcomes.
 const (
-	Answered    Outcome = "answered"
-	NotFound    Outcome = "not-found" // the home store said so; never the result of a failure
-	NotAllowed  Outcome = "not-allowed"
-	NotProvided Outcome = "not-provided" // the home province does not offer the operation, or its store's answer was unusable
+	Answered   Outcome = "answered"
+	NotFound   Outcome = "not-found" // the home store said so; never the result of a failure
+	NotAllowed Outcome = "not-allowed"
+	// the home province does not offer the operation, or its store's answer was unusable
+	NotProvided Outcome = "not-provided"
 	Malformed   Outcome = "malformed"
 	Limited     Outcome = "limited" // a quota is used up
 	TryLater    Outcome = "try-later"
@@ -119,6 +120,8 @@ type Answer struct {
 // Found is one result of Search.
 type Found struct {
 	Identifier string `json:"identifier"`
-	LocalName  string `json:"localName,omitempty"` // if the licence has a local number; also in Identifier if it has no other
-	Name       string `json:"name"`                // the credential's title
+	// if the licence has a local number; also in Identifier if it has no other
+	LocalName string `json:"localName,omitempty"`
+	// the credential's title
+	Name string `json:"name"`
 }

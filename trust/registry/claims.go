@@ -29,7 +29,10 @@ func (v *View) Homes(authority string) (homes []trust.Province) {
 // subjects, or the code or the hexadecimal SubjectDigest of their certificate. The province chose these texts, so a match alone proves
 // nothing.
 func (p *Province) Known(text string) iter.Seq[*list.Anchored] {
-	found := p.List.Select(list.ByAuthority(text), list.ByText(text)).Flagged(list.RoleIssuer.Flag() | list.RoleCopyMaker.Flag())
+	found := p.List.Select(
+		list.ByAuthority(text),
+		list.ByText(text),
+	).Flagged(list.RoleIssuer.Flag() | list.RoleCopyMaker.Flag())
 	return func(yield func(*list.Anchored) bool) {
 		for a := range found.Anchors() {
 			if goesBy(a, text) && !yield(a) {

@@ -32,13 +32,16 @@ func (l *Log) MissesDelta(c *certs.Certificate, complete *statuslog.Entry, at tr
 		return false, err
 	}
 	named := last(statuslog.DeltaNamedSubject(complete.Subject))
-	if c.NamesDelta() || (named != nil && named.Effective >= complete.Effective) || (delta != nil && delta.Expires >= complete.Effective) {
+	if c.NamesDelta() ||
+		(named != nil && named.Effective >= complete.Effective) ||
+		(delta != nil && delta.Expires >= complete.Effective) {
 		return true, err
 	}
 	served := func(address string) bool {
 		return last(statuslog.ServedSubject(complete.Subject, crladdress.PointOf(address))) != nil
 	}
 	groups := c.CRLAlternatives()
-	misses = len(groups) > 1 && slices.ContainsFunc(groups, func(group []string) bool { return !slices.ContainsFunc(group, served) })
+	misses = len(groups) > 1 &&
+		slices.ContainsFunc(groups, func(group []string) bool { return !slices.ContainsFunc(group, served) })
 	return misses, err
 }

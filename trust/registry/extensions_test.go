@@ -60,7 +60,12 @@ func TestExtensions(t *testing.T) {
 				Time:       w.Now(),
 				Extensions: e,
 				Events: []statuslog.Event{
-					{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusRevoked, Effective: w.Now()},
+					{
+						Kind:      statuslog.KindCredential,
+						Subject:   trust.Subject{1},
+						Status:    statuslog.StatusRevoked,
+						Effective: w.Now(),
+					},
 				},
 			}
 			raw, err := b.Sign(p.OperatorKey())
@@ -103,7 +108,9 @@ func TestExtensions(t *testing.T) {
 
 // TestNoFieldChangesUnseen in package review checks the same for trust lists.
 func TestSignersSeeExtensionsOfNationalLists(t *testing.T) {
-	got := trusttest.English(national.Diff(&national.List{Extensions: trust.Extensions{"x": {1}}}, &national.List{Extensions: trust.Extensions{"x": {2}}}))
+	got := trusttest.English(national.Diff(&national.List{Extensions: trust.Extensions{"x": {1}}}, &national.List{
+		Extensions: trust.Extensions{"x": {2}},
+	}))
 	if want := []string{"+ extension x 02", "− extension x 01"}; !slices.Equal(got, want) {
 		t.Errorf("Diff() = %q, want %q", got, want)
 	}

@@ -194,7 +194,10 @@ func (p *Province) atLastHead() bool {
 // pinned.
 func (p *Province) passedLastHead() bool {
 	last := p.Entry.LastHead
-	return p.Entry.Status == national.Withdrawn && last != nil && p.Head.Epoch == last.Epoch && p.Head.Sequence > last.Sequence
+	return p.Entry.Status == national.Withdrawn &&
+		last != nil &&
+		p.Head.Epoch == last.Epoch &&
+		p.Head.Sequence > last.Sequence
 }
 
 // aged returns the age of data that is fresh up to and including until.

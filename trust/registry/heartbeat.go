@@ -64,7 +64,10 @@ func (v *View) heartbeat(p *Province, i int) HeartbeatState {
 // HeadHeartbeats returns the issuer heartbeats in p's head, one for each heartbeat interval of p's trust list. It returns nil if the head has none that fit
 // that list.
 func (p *Province) HeadHeartbeats() []head.HeartbeatTimes {
-	if p.Head == nil || p.List == nil || p.Head.TrustList.Digest != p.List.Digest || len(p.Head.HeartbeatTimes) != len(p.List.HeartbeatIntervals) {
+	if p.Head == nil ||
+		p.List == nil ||
+		p.Head.TrustList.Digest != p.List.Digest ||
+		len(p.Head.HeartbeatTimes) != len(p.List.HeartbeatIntervals) {
 		return nil
 	}
 	return p.Head.HeartbeatTimes

@@ -60,7 +60,9 @@ func (p *Province) ListedKey(c *certs.Certificate) (key ListedKey) {
 }
 
 func (k *ListedKey) list(a *list.Anchored) {
-	i := slices.IndexFunc(k.Certificates, func(c ListedCertificate) bool { return c.Digest() == a.Certificate.Digest() })
+	i := slices.IndexFunc(k.Certificates, func(c ListedCertificate) bool {
+		return c.Digest() == a.Certificate.Digest()
+	})
 	if i < 0 {
 		i = len(k.Certificates)
 		k.Certificates = append(k.Certificates, ListedCertificate{Certificate: a.Certificate})

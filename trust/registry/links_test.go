@@ -14,7 +14,12 @@ type takenBack struct {
 	entries []statuslog.Entry
 }
 
-func (s takenBack) Events(_ trust.Province, _ string, kind statuslog.Kind, subject trust.Subject) (found []statuslog.Entry, _ error) {
+func (s takenBack) Events(
+	_ trust.Province,
+	_ string,
+	kind statuslog.Kind,
+	subject trust.Subject,
+) (found []statuslog.Entry, _ error) {
 	for i, e := range s.entries {
 		e.Ref.Position = uint64(i)
 		if e.Kind == kind && e.Subject == subject && (!e.Void || e.CanBeVoid()) {
@@ -52,11 +57,14 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 		entries []E
 		want    statuslog.Status
 	}{
-		"taken back":            {[]E{affirm(nil), void(affirm(&licence)), revoke(licence)}, inDoubt},
-		"never affirmed":        {[]E{void(affirm(&licence))}, 0},
-		"affirmed without it":   {[]E{void(affirm(&licence)), affirm(nil)}, inDoubt},
-		"repeated":              {[]E{void(affirm(&licence)), affirm(&licence)}, valid},
-		"repeated, and revoked": {[]E{void(affirm(&licence)), affirm(&licence), revoke(licence)}, statuslog.StatusRevoked},
+		"taken back":          {[]E{affirm(nil), void(affirm(&licence)), revoke(licence)}, inDoubt},
+		"never affirmed":      {[]E{void(affirm(&licence))}, 0},
+		"affirmed without it": {[]E{void(affirm(&licence)), affirm(nil)}, inDoubt},
+		"repeated":            {[]E{void(affirm(&licence)), affirm(&licence)}, valid},
+		"repeated, and revoked": {
+			[]E{void(affirm(&licence)), affirm(&licence), revoke(licence)},
+			statuslog.StatusRevoked,
+		},
 		"stated before":         {[]E{affirm(&licence), void(affirm(&licence))}, valid},
 		"replaced":              {[]E{void(affirm(&licence)), affirm(&other), revoke(licence)}, valid},
 		"it replaced another":   {[]E{affirm(&other), void(affirm(&licence))}, inDoubt},
@@ -65,7 +73,9 @@ func TestVoidLinksLeaveAFileInDoubt(t *testing.T) {
 		"to another local name": {[]E{affirm(&licence), pin(&other), void(pin(&local))}, inDoubt},
 		"local name repeated":   {[]E{affirm(&licence), void(pin(&local)), pin(&local)}, valid},
 	} {
-		log := must(view(func(*registry.View, *registry.Province) {}).Log(takenBack{entries: test.entries}, here, now, nil))
+		log := must(view(
+			func(*registry.View, *registry.Province) {},
+		).Log(takenBack{entries: test.entries}, here, now, nil))
 		if got := must(log.State(must(log.Events("", statuslog.KindAffirmation, file)), now)).Status; got != test.want {
 			t.Errorf("%s: the file is %s, want %s", name, got, test.want)
 		}
@@ -104,7 +114,12 @@ func TestTheGravestNameDecides(t *testing.T) {
 		{expired, suspended, valid, expired},
 		{expired, valid, revoked, revoked},
 	} {
-		event := func(kind statuslog.Kind, subject trust.Subject, s statuslog.Status, link *trust.Subject) statuslog.Entry {
+		event := func(
+			kind statuslog.Kind,
+			subject trust.Subject,
+			s statuslog.Status,
+			link *trust.Subject,
+		) statuslog.Entry {
 			e := statuslog.Event{Kind: kind, Subject: subject, Status: s, Effective: now - 100, Licence: link}
 			if s == expired {
 				e.Status = valid
@@ -113,8 +128,10 @@ func TestTheGravestNameDecides(t *testing.T) {
 			return statuslog.Entry{Event: e}
 		}
 		log := must(view(func(*registry.View, *registry.Province) {}).Log(takenBack{entries: []statuslog.Entry{
-			event(statuslog.KindAffirmation, file, test.file, &licence), event(statuslog.KindCredential, licence, valid, &local),
-			event(statuslog.KindCredential, licence, test.licence, nil), event(statuslog.KindCredential, local, test.local, nil),
+			event(statuslog.KindAffirmation, file, test.file, &licence),
+			event(statuslog.KindCredential, licence, valid, &local),
+			event(statuslog.KindCredential, licence, test.licence, nil),
+			event(statuslog.KindCredential, local, test.local, nil),
 		}}, here, now, nil))
 		if got := must(log.State(must(log.Events("", statuslog.KindAffirmation, file)), now)).Status; got != test.want {
 			t.Errorf("%+v: the file is %s", test, got)

@@ -30,7 +30,14 @@ func (v *View) Log(store StatusReader, code trust.Province, now trust.Time, b *b
 	if err := v.CheckLog(code, now); err != nil {
 		return Log{}, err
 	}
-	return Log{Province: v.Provinces[code], Standing: v.Standing(code, now), Now: max(now, v.Newest), view: v, store: store, budget: b}, nil
+	return Log{
+		Province: v.Provinces[code],
+		Standing: v.Standing(code, now),
+		Now:      max(now, v.Newest),
+		view:     v,
+		store:    store,
+		budget:   b,
+	}, nil
 }
 
 // CheckLog returns nil if this node has a province's log completely, up to the head that it shows. A complete log may still be old: see
@@ -95,12 +102,19 @@ func (v *View) gap(p *Province) Part {
 
 // fetchedAgain reports whether another province signed its head after the recovery began. That head pins all that was lost here.
 func (v *View) fetchedAgain(p *Province) bool {
-	return p != nil && !p.Local && p.Head != nil && p.Head.Issued > v.Recovering.Since+trust.Time(v.National.Policy.Skew)
+	return p != nil &&
+		!p.Local &&
+		p.Head != nil &&
+		p.Head.Issued > v.Recovering.Since+trust.Time(v.National.Policy.Skew)
 }
 
 // Events returns the events about the subjects of one credential or certificate, in log order. An empty authority selects all
 // authorities. After an error the status is unknown; it may wrap budget.ErrSpent. The caller must not modify the result.
-func (l *Log) Events(authority string, kind statuslog.Kind, subjects ...trust.Subject) (all []statuslog.Entry, _ error) {
+func (l *Log) Events(
+	authority string,
+	kind statuslog.Kind,
+	subjects ...trust.Subject,
+) (all []statuslog.Entry, _ error) {
 	for _, subject := range subjects {
 		if err := l.budget.Take(1, budget.Lookup); err != nil {
 			return nil, err
@@ -200,7 +214,8 @@ func (l *Log) NumberState(entries []statuslog.Entry, at trust.Time) statuslog.St
 		})
 		return statuslog.Fold(voidEnds, at).At(at)
 	}
-	state, _ := l.State(slices.DeleteFunc(slices.Clone(entries), statement.OfVersion), at) // it reads nothing for this kind
+	// it reads nothing for this kind
+	state, _ := l.State(slices.DeleteFunc(slices.Clone(entries), statement.OfVersion), at)
 	return state
 }
 

@@ -45,5 +45,8 @@ func (v *View) NewerList(heads []*head.Document) uint64 {
 
 // namesNewerList reports whether h names a newer national list and p has a vote on that.
 func (p *Province) namesNewerList(h *head.Document, inForce *national.Document) bool {
-	return p.Equivocation == nil && p.Entry != nil && p.Entry.Status == national.Admitted && h.NationalList.Sequence > inForce.Sequence
+	return p.Equivocation == nil &&
+		p.Entry != nil &&
+		p.Entry.Status == national.Admitted &&
+		h.NationalList.Sequence > inForce.Sequence
 }

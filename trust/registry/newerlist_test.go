@@ -12,11 +12,17 @@ import (
 
 // A few provinces that invent a national list must not make the whole country's data stale.
 func TestNewerList(t *testing.T) {
-	code := func(i int) trust.Province { return trust.Province(fmt.Sprintf("%d0000", 31+i)) } // the first is the local province
+	// the first is the local province
+	code := func(i int) trust.Province { return trust.Province(fmt.Sprintf("%d0000", 31+i)) }
 	country := func(provinces int, naming ...int) map[trust.Province]*registry.Province {
 		all := map[trust.Province]*registry.Province{}
 		for i := range provinces {
-			all[code(i)] = &registry.Province{Code: code(i), Entry: entry(code(i)), List: evaluated(code(i)), Head: headOf(code(i), now)}
+			all[code(i)] = &registry.Province{
+				Code:  code(i),
+				Entry: entry(code(i)),
+				List:  evaluated(code(i)),
+				Head:  headOf(code(i), now),
+			}
 		}
 		for _, i := range naming {
 			all[code(i)].Head.NationalList = head.NationalRef{Sequence: 9, Digest: trust.Digest{9}}
@@ -36,9 +42,24 @@ func TestNewerList(t *testing.T) {
 		{"two of six are a third, not more", country(6, 1, 2), nil, 0},
 		{"three of six", country(6, 1, 2, 3), nil, 9},
 		{"the own cluster is no other province", country(4, 0, 1), nil, 0},
-		{"two lists with one number", country(4, 1, 2), func(all map[trust.Province]*registry.Province) { all[code(2)].Head.NationalList.Digest[0]++ }, 0},
-		{"a suspended province has no voice", country(4, 1, 2), func(all map[trust.Province]*registry.Province) { all[code(2)].Entry.Status = national.Suspended }, 0},
-		{"nor has one that contradicted itself", country(4, 1, 2), func(all map[trust.Province]*registry.Province) { all[code(2)].Equivocation = &registry.Evidence{} }, 0},
+		{
+			"two lists with one number",
+			country(4, 1, 2),
+			func(all map[trust.Province]*registry.Province) { all[code(2)].Head.NationalList.Digest[0]++ },
+			0,
+		},
+		{
+			"a suspended province has no voice",
+			country(4, 1, 2),
+			func(all map[trust.Province]*registry.Province) { all[code(2)].Entry.Status = national.Suspended },
+			0,
+		},
+		{
+			"nor has one that contradicted itself",
+			country(4, 1, 2),
+			func(all map[trust.Province]*registry.Province) { all[code(2)].Equivocation = &registry.Evidence{} },
+			0,
+		},
 	} {
 		if r.change != nil {
 			r.change(r.provinces)

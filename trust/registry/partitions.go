@@ -32,12 +32,15 @@ func (p *CRLPartition) Covers(crl *certs.CRL) bool {
 			points = append(points, crladdress.PointOf(address))
 		}
 	}
-	return crl.Issuer() == p.CA && !slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !crl.Scope.Covers(a.Certificate, points) })
+	return crl.Issuer() == p.CA &&
+		!slices.ContainsFunc(p.Anchors, func(a *list.Anchored) bool { return !crl.Scope.Covers(a.Certificate, points) })
 }
 
 // Certificate returns a certificate that stands for all anchors of p. They name the same points, but only some may name a delta CRL.
 func (p *CRLPartition) Certificate() *certs.Certificate {
-	return p.Anchors[max(0, slices.IndexFunc(p.Anchors, func(a *list.Anchored) bool { return a.Certificate.NamesDelta() }))].Certificate
+	return p.Anchors[max(0, slices.IndexFunc(p.Anchors, func(a *list.Anchored) bool {
+		return a.Certificate.NamesDelta()
+	}))].Certificate
 }
 
 // A partitionID names a CRL partition by its CA and its Point.

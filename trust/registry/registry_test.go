@@ -32,15 +32,26 @@ func must[T any](v T, err error) T {
 
 // doc is a national list in force; registry looks at its numbers, policy and entries only.
 func doc(entries ...national.Province) *national.Document {
-	return &national.Document{List: national.List{Sequence: 3, NextUpdate: now + day, Policy: national.DefaultPolicy(), Provinces: entries}}
+	return &national.Document{
+		List: national.List{Sequence: 3, NextUpdate: now + day, Policy: national.DefaultPolicy(), Provinces: entries},
+	}
 }
 
 func entry(code trust.Province) *national.Province {
-	return &national.Province{Code: code, Status: national.Admitted, Since: 1, Algorithms: []string{"SM2"}, Types: []string{"t"}}
+	return &national.Province{
+		Code:       code,
+		Status:     national.Admitted,
+		Since:      1,
+		Algorithms: []string{"SM2"},
+		Types:      []string{"t"},
+	}
 }
 
 func headOf(code trust.Province, issued trust.Time) *head.Document {
-	return &head.Document{Head: head.Head{Province: code, Sequence: 1, Issued: issued, NationalList: head.NationalRef{Sequence: 3}}, Digest: trust.Digest{7}}
+	return &head.Document{
+		Head:   head.Head{Province: code, Sequence: 1, Issued: issued, NationalList: head.NationalRef{Sequence: 3}},
+		Digest: trust.Digest{7},
+	}
 }
 
 // evaluated is a list with these anchors, whose certificates are all national roots.
@@ -54,11 +65,23 @@ func evaluated(code trust.Province, anchors ...list.Anchor) *list.Indexed {
 }
 
 func anchorOf(id string, der []byte) list.Anchor {
-	return list.Anchor{ID: id, Authority: "A-" + id, Roles: []list.Role{list.RoleIssuer}, Certificate: der, CredentialTypes: []string{"t"}, Status: list.Granted, Since: 1}
+	return list.Anchor{
+		ID:              id,
+		Authority:       "A-" + id,
+		Roles:           []list.Role{list.RoleIssuer},
+		Certificate:     der,
+		CredentialTypes: []string{"t"},
+		Status:          list.Granted,
+		Since:           1,
+	}
 }
 
 func certificate(key *sm2sig.PrivateKey, name string) []byte {
-	return must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: name, NotBefore: now - day, NotAfter: now + day}, key))
+	return must(certs.SelfSigned(rand.Reader, certs.Template{
+		CommonName: name,
+		NotBefore:  now - day,
+		NotAfter:   now + day,
+	}, key))
 }
 
 func view(change func(v *registry.View, p *registry.Province)) *registry.View {
@@ -76,20 +99,50 @@ func TestAge(t *testing.T) {
 		part   registry.Part
 	}{
 		{"fresh", func(*registry.View, *registry.Province) {}, registry.Fresh, registry.PartNone},
-		{"head at maxHeadAge", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 300 }, registry.Fresh, registry.PartNone},
-		{"head of an earlier epoch", func(_ *registry.View, p *registry.Province) { p.Entry.Epoch++ }, registry.Unavailable, registry.PartEpoch},
+		{
+			"head at maxHeadAge",
+			func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 300 },
+			registry.Fresh,
+			registry.PartNone,
+		},
+		{
+			"head of an earlier epoch",
+			func(_ *registry.View, p *registry.Province) { p.Entry.Epoch++ },
+			registry.Unavailable,
+			registry.PartEpoch,
+		},
 		{"fewer leaves than the head pins", func(_ *registry.View, p *registry.Province) {
 			p.Head.Log.Size = 2
 			p.Log.Size = 1
 		}, registry.Unavailable, registry.PartHead},
-		{"head older", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 301 }, registry.Stale, registry.PartHead},
-		{"head of a clock ahead", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now + 30 }, registry.Fresh, registry.PartNone},
+		{
+			"head older",
+			func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 301 },
+			registry.Stale,
+			registry.PartHead,
+		},
+		{
+			"head of a clock ahead",
+			func(_ *registry.View, p *registry.Province) { p.Head.Issued = now + 30 },
+			registry.Fresh,
+			registry.PartNone,
+		},
 		{"own head too", func(_ *registry.View, p *registry.Province) {
 			p.Local = true
 			p.Head.Issued = now - 301
 		}, registry.Stale, registry.PartHead},
-		{"end of grace", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 300 - day }, registry.Stale, registry.PartHead},
-		{"past grace", func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 301 - day }, registry.Expired, registry.PartHead},
+		{
+			"end of grace",
+			func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 300 - day },
+			registry.Stale,
+			registry.PartHead,
+		},
+		{
+			"past grace",
+			func(_ *registry.View, p *registry.Province) { p.Head.Issued = now - 301 - day },
+			registry.Expired,
+			registry.PartHead,
+		},
 		{"clocks of its own", func(_ *registry.View, p *registry.Province) {
 			p.Entry.Clocks = &national.Clocks{HeadInterval: 5, MaxHeadAge: 10, Grace: 20}
 			p.Head.Issued = now - 31
@@ -98,7 +151,12 @@ func TestAge(t *testing.T) {
 			p.Entry.Clocks = &national.Clocks{HeadInterval: 5, MaxHeadAge: 3600, Grace: 20}
 			p.Head.Issued = now - 3600
 		}, registry.Fresh, registry.PartNone},
-		{"trust list", func(_ *registry.View, p *registry.Province) { p.List.NextUpdate = now - 1 }, registry.Stale, registry.PartTrustList},
+		{
+			"trust list",
+			func(_ *registry.View, p *registry.Province) { p.List.NextUpdate = now - 1 },
+			registry.Stale,
+			registry.PartTrustList,
+		},
 		{"trust list and head: the first of equals", func(_ *registry.View, p *registry.Province) {
 			p.List.NextUpdate = now - 1
 			p.Head.Issued = now - 301
@@ -107,13 +165,28 @@ func TestAge(t *testing.T) {
 			p.List.NextUpdate = now - 1
 			p.Head.Issued = now - 301 - day
 		}, registry.Expired, registry.PartHead},
-		{"national list", func(v *registry.View, _ *registry.Province) { v.National.NextUpdate = now - 1 }, registry.Stale, registry.PartNationalList},
-		{"contested", func(v *registry.View, _ *registry.Province) { v.Contested = true }, registry.Stale, registry.PartNationalFork},
+		{
+			"national list",
+			func(v *registry.View, _ *registry.Province) { v.National.NextUpdate = now - 1 },
+			registry.Stale,
+			registry.PartNationalList,
+		},
+		{
+			"contested",
+			func(v *registry.View, _ *registry.Province) { v.Contested = true },
+			registry.Stale,
+			registry.PartNationalFork,
+		},
 		{"contested and past grace", func(v *registry.View, _ *registry.Province) {
 			v.Contested = true
 			v.National.NextUpdate = now - 1 - day
 		}, registry.Expired, registry.PartNationalList},
-		{"newer national list named", func(_ *registry.View, p *registry.Province) { p.Head.NationalList.Sequence = 4 }, registry.Stale, registry.PartNationalHead},
+		{
+			"newer national list named",
+			func(_ *registry.View, p *registry.Province) { p.Head.NationalList.Sequence = 4 },
+			registry.Stale,
+			registry.PartNationalHead,
+		},
 		{"newer national list named by a suspended province", func(_ *registry.View, p *registry.Province) {
 			p.Head.NationalList.Sequence = 4
 			p.Entry.Status = national.Suspended
@@ -122,7 +195,12 @@ func TestAge(t *testing.T) {
 			p.Head.NationalList.Sequence = 4
 			p.Equivocation = &registry.Evidence{}
 		}, registry.Stale, registry.PartEquivocation},
-		{"no list", func(_ *registry.View, p *registry.Province) { p.List = nil }, registry.Unavailable, registry.PartTrustList},
+		{
+			"no list",
+			func(_ *registry.View, p *registry.Province) { p.List = nil },
+			registry.Unavailable,
+			registry.PartTrustList,
+		},
 		{"list keys dropped", func(_ *registry.View, p *registry.Province) {
 			p.ListKeysRevoked = true
 			p.List.NextUpdate = now - 1
@@ -131,9 +209,24 @@ func TestAge(t *testing.T) {
 			p.Head.Log.Size = 3
 			p.Log.Size = 0
 		}, registry.Unavailable, registry.PartHead},
-		{"no head", func(_ *registry.View, p *registry.Province) { p.Head = nil }, registry.Unavailable, registry.PartHead},
-		{"no entry", func(_ *registry.View, p *registry.Province) { p.Entry = nil }, registry.Unavailable, registry.PartTrustList},
-		{"no national list", func(v *registry.View, _ *registry.Province) { v.National = nil }, registry.Unavailable, registry.PartNationalList},
+		{
+			"no head",
+			func(_ *registry.View, p *registry.Province) { p.Head = nil },
+			registry.Unavailable,
+			registry.PartHead,
+		},
+		{
+			"no entry",
+			func(_ *registry.View, p *registry.Province) { p.Entry = nil },
+			registry.Unavailable,
+			registry.PartTrustList,
+		},
+		{
+			"no national list",
+			func(v *registry.View, _ *registry.Province) { v.National = nil },
+			registry.Unavailable,
+			registry.PartNationalList,
+		},
 		{"withdrawn, last head", func(_ *registry.View, p *registry.Province) {
 			p.Entry.Status = national.Withdrawn
 			p.Entry.LastHead = &national.HeadRef{Digest: p.Head.Digest}
@@ -208,14 +301,38 @@ func TestCandidates(t *testing.T) {
 	a := certificate(one, "a")
 	b := certificate(two, "b")
 	renewed := certificate(one, "a renewed")
-	ca := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "ca", NotBefore: now - day, NotAfter: now + day, CA: true, PathLen: -1}, two))
+	ca := must(certs.SelfSigned(rand.Reader, certs.Template{
+		CommonName: "ca",
+		NotBefore:  now - day,
+		NotAfter:   now + day,
+		CA:         true,
+		PathLen:    -1,
+	}, two))
 	speaking := anchorOf("ca", ca)
 	speaking.Subjects = []string{"11310000000000000X"}
 	silent := anchorOf("mute", ca)
-	shanghai := &registry.Province{Code: here, Entry: entry(here), List: evaluated(here, anchorOf("a", a), anchorOf("b", b), speaking, silent, anchorOf("renewed", renewed)), Head: headOf(here, now)}
-	zhejiang := &registry.Province{Code: they, Entry: entry(they), List: evaluated(they, anchorOf("a", a)), Head: headOf(they, now)}
+	shanghai := &registry.Province{
+		Code:  here,
+		Entry: entry(here),
+		List:  evaluated(here, anchorOf("a", a), anchorOf("b", b), speaking, silent, anchorOf("renewed", renewed)),
+		Head:  headOf(here, now),
+	}
+	zhejiang := &registry.Province{
+		Code:  they,
+		Entry: entry(they),
+		List:  evaluated(they, anchorOf("a", a)),
+		Head:  headOf(they, now),
+	}
 	headless := &registry.Province{Code: "440000", Entry: entry("440000"), List: evaluated("440000", anchorOf("a", a))}
-	v := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: shanghai, they: zhejiang, "440000": headless, "450000": {Code: "450000"}}})
+	v := registry.New(registry.View{
+		National: doc(),
+		Provinces: map[trust.Province]*registry.Province{
+			here:     shanghai,
+			they:     zhejiang,
+			"440000": headless,
+			"450000": {Code: "450000"},
+		},
+	})
 
 	keyHint := one.Public().ID()
 	for _, r := range []struct {
@@ -224,22 +341,54 @@ func TestCandidates(t *testing.T) {
 		want []string
 	}{
 		{"key hint", credential.Credential{Province: here, KID: keyHint[:8]}, []string{"310000/a", "310000/renewed"}},
-		{"longer key hint", credential.Credential{Province: here, KID: keyHint[:]}, []string{"310000/a", "310000/renewed"}},
-		{"key hint wrong at its end", credential.Credential{Province: here, KID: append(slices.Clone(keyHint[:8]), ^keyHint[8])}, nil},
+		{
+			"longer key hint",
+			credential.Credential{Province: here, KID: keyHint[:]},
+			[]string{"310000/a", "310000/renewed"},
+		},
+		{
+			"key hint wrong at its end",
+			credential.Credential{Province: here, KID: append(slices.Clone(keyHint[:8]), ^keyHint[8])},
+			nil,
+		},
 		{"key hint too short", credential.Credential{Province: here, KID: keyHint[:7]}, nil},
 		{"key hint too long", credential.Credential{Province: here, KID: append(slices.Clone(keyHint[:]), 0)}, nil},
-		{"anchor", credential.Credential{Province: here, Anchor: "renewed", KID: keyHint[:8]}, []string{"310000/renewed"}},
+		{
+			"anchor",
+			credential.Credential{Province: here, Anchor: "renewed", KID: keyHint[:8]},
+			[]string{"310000/renewed"},
+		},
 		{"anchor with another key", credential.Credential{Province: here, Anchor: "b", KID: keyHint[:8]}, nil},
 		{"anchor that is not listed", credential.Credential{Province: here, Anchor: "c"}, nil},
-		{"no hint: all but the CAs", credential.Credential{Province: here}, []string{"310000/a", "310000/b", "310000/renewed"}},
+		{
+			"no hint: all but the CAs",
+			credential.Credential{Province: here},
+			[]string{"310000/a", "310000/b", "310000/renewed"},
+		},
 		{"no province", credential.Credential{KID: keyHint[:8]}, []string{"310000/a", "310000/renewed", "330000/a"}},
 		{"province without a head", credential.Credential{Province: "440000"}, nil},
 		{"province without anything", credential.Credential{Province: "450000"}, nil},
 		{"province not in the view", credential.Credential{Province: "460000"}, nil},
-		{"chain: the hint's anchors, then the CA that speaks", credential.Credential{Province: here, Chain: [][]byte{a}, KID: keyHint[:8]}, []string{"310000/a", "310000/renewed", "310000/ca"}},
-		{"chain, anchor a CA", credential.Credential{Province: here, Anchor: "ca", Chain: [][]byte{a}, KID: keyHint[:8]}, []string{"310000/ca"}},
-		{"chain, anchor a CA that speaks for nobody", credential.Credential{Province: here, Anchor: "mute", Chain: [][]byte{a}, KID: keyHint[:8]}, nil},
-		{"no chain, anchor a CA with another key", credential.Credential{Province: here, Anchor: "ca", KID: keyHint[:8]}, nil},
+		{
+			"chain: the hint's anchors, then the CA that speaks",
+			credential.Credential{Province: here, Chain: [][]byte{a}, KID: keyHint[:8]},
+			[]string{"310000/a", "310000/renewed", "310000/ca"},
+		},
+		{
+			"chain, anchor a CA",
+			credential.Credential{Province: here, Anchor: "ca", Chain: [][]byte{a}, KID: keyHint[:8]},
+			[]string{"310000/ca"},
+		},
+		{
+			"chain, anchor a CA that speaks for nobody",
+			credential.Credential{Province: here, Anchor: "mute", Chain: [][]byte{a}, KID: keyHint[:8]},
+			nil,
+		},
+		{
+			"no chain, anchor a CA with another key",
+			credential.Credential{Province: here, Anchor: "ca", KID: keyHint[:8]},
+			nil,
+		},
 	} {
 		if got := ids(candidates(v, &r.c)); !slices.Equal(got, r.want) {
 			t.Errorf("%s: Candidates = %v, want %v", r.name, got, r.want)
@@ -274,7 +423,16 @@ func TestChainedCA(t *testing.T) {
 	a := anchorOf("ca", must(certs.Issue(rand.Reader, template, caKey.Public(), root, rootKey)))
 	a.Subjects = []string{"11310000000000000X"}
 	chained := entry(here)
-	p := &registry.Province{Code: here, Entry: chained, Head: headOf(here, now), List: list.Evaluate(&list.Document{List: list.List{Province: here, Anchors: []list.Anchor{a}}}, chained, []*certs.Certificate{root}).Indexed()}
+	p := &registry.Province{
+		Code:  here,
+		Entry: chained,
+		Head:  headOf(here, now),
+		List: list.Evaluate(
+			&list.Document{List: list.List{Province: here, Anchors: []list.Anchor{a}}},
+			chained,
+			[]*certs.Certificate{root},
+		).Indexed(),
+	}
 	v := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}})
 	if got := candidates(v, &credential.Credential{Province: here}); got != nil {
 		t.Errorf("Candidates of a credential without a chain = %v, want none", ids(got))
@@ -320,11 +478,19 @@ func TestRefused(t *testing.T) {
 // TestNextView: a province that is copied for the next view keeps its index, and gets a new one with a new list.
 func TestNextView(t *testing.T) {
 	key := must(sm2sig.Generate(rand.Reader))
-	p := &registry.Province{Code: here, Entry: entry(here), List: evaluated(here, anchorOf("a", certificate(key, "a"))), Head: headOf(here, now)}
+	p := &registry.Province{
+		Code:  here,
+		Entry: entry(here),
+		List:  evaluated(here, anchorOf("a", certificate(key, "a"))),
+		Head:  headOf(here, now),
+	}
 	first := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: p}})
 	next := *p
 	next.Head = headOf(here, now+1)
-	second := registry.New(registry.View{National: doc(), Provinces: map[trust.Province]*registry.Province{here: &next}})
+	second := registry.New(registry.View{
+		National:  doc(),
+		Provinces: map[trust.Province]*registry.Province{here: &next},
+	})
 	c := &credential.Credential{Province: here}
 	a := candidates(first, c)
 	b := candidates(second, c)
@@ -343,7 +509,13 @@ func TestNextView(t *testing.T) {
 }
 
 func TestCodes(t *testing.T) {
-	v := registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{they: {Code: they}, here: {Code: here}, "820000": {Code: "820000"}}})
+	v := registry.New(registry.View{
+		Provinces: map[trust.Province]*registry.Province{
+			they:     {Code: they},
+			here:     {Code: here},
+			"820000": {Code: "820000"},
+		},
+	})
 	if got, want := v.Codes(), []trust.Province{here, they, "820000"}; !slices.Equal(got, want) {
 		t.Errorf("Codes = %v, want %v", got, want)
 	}

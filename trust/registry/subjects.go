@@ -22,10 +22,16 @@ func (p *Province) Subjects(held SubjectKeys, id string) (subjects []trust.Subje
 
 // FileSubjects is Subjects for the SM3 of a signed range of a sealed file. The current key comes first.
 func (p *Province) FileSubjects(held SubjectKeys, signedRange trust.Digest) (subjects []trust.Subject, missing int) {
-	return p.derive(held, p.List.SubjectKeys(), func(k *statuslog.SubjectKey) trust.Subject { return k.File(signedRange) })
+	return p.derive(held, p.List.SubjectKeys(), func(k *statuslog.SubjectKey) trust.Subject {
+		return k.File(signedRange)
+	})
 }
 
-func (p *Province) derive(held SubjectKeys, digests []trust.Digest, under func(*statuslog.SubjectKey) trust.Subject) (subjects []trust.Subject, missing int) {
+func (p *Province) derive(
+	held SubjectKeys,
+	digests []trust.Digest,
+	under func(*statuslog.SubjectKey) trust.Subject,
+) (subjects []trust.Subject, missing int) {
 	for _, digest := range digests {
 		if key := subjectKey(held, digest); key != nil {
 			subjects = append(subjects, under(key))

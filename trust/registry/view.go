@@ -21,10 +21,14 @@ type View struct {
 	Forks    []Fork             // all proven forks of the national list, in order of arrival
 	// Contested is true while the keys that signed the rival of a fork meet the threshold of the list in force. That list is then stale.
 	Contested bool
-	Provinces map[trust.Province]*Province // those of the national list; a code without data may be missing
-	Newest    trust.Time                   // the latest time that any applied command carried
-	Applied   uint64                       // index of the last applied command
-	Reads     int                          // the newest format version that this node implements; 0: national.NewestFormat
+	// those of the national list; a code without data may be missing
+	Provinces map[trust.Province]*Province
+	// the latest time that any applied command carried
+	Newest trust.Time
+	// index of the last applied command
+	Applied uint64
+	// the newest format version that this node implements; 0: national.NewestFormat
+	Reads int
 
 	// Recovering is set while the cluster may lack data that it published. It then accepts no events and signs nothing.
 	Recovering *Recovering
@@ -131,7 +135,9 @@ func (u Uncounted) Has(position uint64) bool { return u.Why(position) != statusl
 
 // Why returns the reason why the leaf at a position does not count, or statuslog.Counts.
 func (u Uncounted) Why(position uint64) statuslog.Why {
-	i, found := slices.BinarySearchFunc(u, position, func(l UncountedLeaf, at uint64) int { return cmp.Compare(l.Position, at) })
+	i, found := slices.BinarySearchFunc(u, position, func(l UncountedLeaf, at uint64) int {
+		return cmp.Compare(l.Position, at)
+	})
 	if !found {
 		return statuslog.Counts
 	}

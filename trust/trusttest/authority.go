@@ -40,7 +40,13 @@ func (p *Province) AddAuthority(g Grant) *Authority {
 	if g.Code == "" {
 		g.Code = AuthorityCode(p.Code, len(p.Authorities)+1)
 	}
-	a := &Authority{Grant: g, Province: p.Code, Key: p.key(g.ID + " certificate"), StatusKey: p.key(g.ID), world: p.world}
+	a := &Authority{
+		Grant:     g,
+		Province:  p.Code,
+		Key:       p.key(g.ID + " certificate"),
+		StatusKey: p.key(g.ID),
+		world:     p.world,
+	}
 	a.Certificate = p.CA.Certify(certs.Template{CommonName: g.ID, OrganizationCode: g.Code}, a.Key.Public())
 	anchor := Anchor(g.ID, g.Code, a.Certificate)
 	anchor.CredentialTypes = g.Types
@@ -97,7 +103,11 @@ func (a *Authority) Claims() qrcode.Claims {
 		Authority: a.Code,
 		Issued:    now.Add(-time.Hour),
 		Expires:   now + 365*Day,
-		Face:      []credential.Claim{{Name: "姓名", Value: "张三"}, {Name: "证照号码", Value: "310***********0011"}, {Name: "住址", Value: "上海市黄浦区"}},
+		Face: []credential.Claim{
+			{Name: "姓名", Value: "张三"},
+			{Name: "证照号码", Value: "310***********0011"},
+			{Name: "住址", Value: "上海市黄浦区"},
+		},
 	}
 	Must(rand.Read(c.Handle[:]))
 	return c
@@ -114,12 +124,23 @@ func (a *Authority) Issue() (string, Handle) {
 
 // Event returns a status change of a credential, effective at the current system time.
 func Event(h Handle, status statuslog.Status) statuslog.Event {
-	return statuslog.Event{Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(h[:]), Status: status, Effective: trust.TimeOf(time.Now())}
+	return statuslog.Event{
+		Kind:      statuslog.KindCredential,
+		Subject:   statuslog.HandleSubject(h[:]),
+		Status:    status,
+		Effective: trust.TimeOf(time.Now()),
+	}
 }
 
 // DraftBatch returns an unsigned batch.
 func (a *Authority) DraftBatch(number uint64, events ...statuslog.Event) *statuslog.Batch {
-	return &statuslog.Batch{Province: a.Province, Authority: a.Code, Number: number, Time: a.world.Now(), Events: events}
+	return &statuslog.Batch{
+		Province:  a.Province,
+		Authority: a.Code,
+		Number:    number,
+		Time:      a.world.Now(),
+		Events:    events,
+	}
 }
 
 // Batch signs a batch with the given number.

@@ -17,7 +17,13 @@ type CA struct {
 
 // newRoot returns a root that has been valid for 400 days, so that tests can issue credentials in the past.
 func newRoot(key *sm2sig.PrivateKey, now trust.Time) *CA {
-	t := certs.Template{CommonName: "test root", CA: true, PathLen: -1, NotBefore: now - 400*Day, NotAfter: now + 9000*Day}
+	t := certs.Template{
+		CommonName: "test root",
+		CA:         true,
+		PathLen:    -1,
+		NotBefore:  now - 400*Day,
+		NotAfter:   now + 9000*Day,
+	}
 	return &CA{Must(certs.Parse(Must(certs.SelfSigned(rand.Reader, t, key)))), key}
 }
 

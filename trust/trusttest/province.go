@@ -55,7 +55,12 @@ func (p *Province) Batch(number uint64, events ...statuslog.Event) []byte {
 
 // DraftList returns the next trust list, unsigned: the latest list with NewAnchors and the next number.
 func (p *Province) DraftList() *list.List {
-	l := list.List{Version: list.FormatVersion, Province: p.Code, Epoch: 1, OperatorStatusKeys: []list.StatusKey{{Key: p.OperatorKey().Public()}}}
+	l := list.List{
+		Version:            list.FormatVersion,
+		Province:           p.Code,
+		Epoch:              1,
+		OperatorStatusKeys: []list.StatusKey{{Key: p.OperatorKey().Public()}},
+	}
 	if n := len(p.Lists); n > 0 {
 		l = p.Lists[n-1].List
 		l.Previous = p.Lists[n-1].Digest

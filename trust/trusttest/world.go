@@ -162,7 +162,13 @@ func (w *World) Successor(prev *national.Document, change func(*national.List)) 
 
 // DraftNational returns the list that Successor signs.
 func (w *World) DraftNational(prev *national.Document) *national.List {
-	l := national.List{Version: national.FormatVersion, Operator: "coordinator", Threshold: nationalThreshold, Roots: w.cfg.Roots, Policy: w.cfg.Policy}
+	l := national.List{
+		Version:   national.FormatVersion,
+		Operator:  "coordinator",
+		Threshold: nationalThreshold,
+		Roots:     w.cfg.Roots,
+		Policy:    w.cfg.Policy,
+	}
 	if prev == nil {
 		for _, key := range w.NationalKeys {
 			l.Keys = append(l.Keys, Must(national.NewKey(key, national.RoleNational, "")))

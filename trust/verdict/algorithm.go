@@ -38,10 +38,11 @@ func (j *judgement) unchecked() *Verdict {
 
 // rsaUngranted reports whether the credential is signed with RSA, and none of the provinces may use that.
 func (j *judgement) rsaUngranted(provinces ...trust.Province) bool {
-	return certs.Algorithm(j.cred.Algorithm).Family() == certs.RS256 && !slices.ContainsFunc(provinces, func(code trust.Province) bool {
-		entry, ok := j.view.National.Province(code)
-		return ok && entry.MayUse(certs.RS256)
-	})
+	return certs.Algorithm(j.cred.Algorithm).Family() == certs.RS256 &&
+		!slices.ContainsFunc(provinces, func(code trust.Province) bool {
+			entry, ok := j.view.National.Province(code)
+			return ok && entry.MayUse(certs.RS256)
+		})
 }
 
 const rsaDetail = "RSA counts only where the national list grants it"

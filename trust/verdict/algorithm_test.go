@@ -25,16 +25,30 @@ var (
 )
 
 // rsaSignedWith uses one digest for the signature and the references. nil stands for SHA-256 and SM3.
-func rsaSignedWith(digest asn1.ObjectIdentifier, bits int, granted bool, after func(ofdtest.Files) ofdtest.Files) func(*world) {
+func rsaSignedWith(
+	digest asn1.ObjectIdentifier,
+	bits int,
+	granted bool,
+	after func(ofdtest.Files) ofdtest.Files,
+) func(*world) {
 	return func(w *world) {
 		if rsaSigners[bits].RSA == nil {
-			rsaSigners[bits] = ofdtest.NewRSA(w.t, "registry", bits, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
+			rsaSigners[bits] = ofdtest.NewRSA(
+				w.t,
+				"registry",
+				bits,
+				x509.ExtKeyUsageServerAuth,
+				x509.ExtKeyUsageClientAuth,
+			)
 		}
 		by := rsaSigners[bits]
 		w.sealed(func(x *sealing) {
 			x.after = func(ofdtest.Files) ofdtest.Files {
 				value := ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued, Digest: digest}
-				files := ofdtest.Document(x.metadata...).Sign(w.t, ofdtest.Signing{Value: value, CheckMethod: digest.String()})
+				files := ofdtest.Document(x.metadata...).Sign(w.t, ofdtest.Signing{
+					Value:       value,
+					CheckMethod: digest.String(),
+				})
 				if after != nil {
 					return after(files)
 				}
@@ -62,13 +76,44 @@ func otherSignatureXML(f ofdtest.Files) ofdtest.Files {
 }
 
 var algorithmRows = []row{
-	{"RSA, granted", rsaSigned(2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.StatusNotPublished}},
-	{"RSA, granted and altered", rsaSigned(2048, true, otherSignatureXML), verdict.Invalid, codes{verdict.SignatureInvalid}},
-	{"RSA with SHA-384", rsaSignedWith(sha384, 2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.StatusNotPublished}},
-	{"RSA with SHA-512", rsaSignedWith(sha512, 2048, true, nil), verdict.Valid, codes{verdict.CertificateUsageUnusual, verdict.StatusNotPublished}},
-	{"RSA with SHA-512, and another page", rsaSignedWith(sha512, 2048, true, func(f ofdtest.Files) ofdtest.Files { return f.With(ofdbuild.PageFile, []byte("<x/>")) }),
-		verdict.Invalid, codes{verdict.ContentAltered, verdict.CertificateUsageUnusual, verdict.StatusNotPublished}},
-	{"RSA with SHA-512, not granted", rsaSignedWith(sha512, 2048, false, nil), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
+	{
+		"RSA, granted",
+		rsaSigned(2048, true, nil),
+		verdict.Valid,
+		codes{verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
+	},
+	{
+		"RSA, granted and altered",
+		rsaSigned(2048, true, otherSignatureXML),
+		verdict.Invalid,
+		codes{verdict.SignatureInvalid},
+	},
+	{
+		"RSA with SHA-384",
+		rsaSignedWith(sha384, 2048, true, nil),
+		verdict.Valid,
+		codes{verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
+	},
+	{
+		"RSA with SHA-512",
+		rsaSignedWith(sha512, 2048, true, nil),
+		verdict.Valid,
+		codes{verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
+	},
+	{
+		"RSA with SHA-512, and another page",
+		rsaSignedWith(sha512, 2048, true, func(f ofdtest.Files) ofdtest.Files {
+			return f.With(ofdbuild.PageFile, []byte("<x/>"))
+		}),
+		verdict.Invalid,
+		codes{verdict.ContentAltered, verdict.CertificateUsageUnusual, verdict.StatusNotPublished},
+	},
+	{
+		"RSA with SHA-512, not granted",
+		rsaSignedWith(sha512, 2048, false, nil),
+		verdict.Indeterminate,
+		codes{verdict.AlgorithmNotAccepted},
+	},
 	{"RSA, not granted", rsaSigned(2048, false, nil), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
 	{"RSA, granted to another province", andThen(rsaSigned(2048, false, nil), func(w *world) {
 		w.province(zhejiang).Algorithms = []string{"SM2", "RS256"}
@@ -77,7 +122,12 @@ var algorithmRows = []row{
 		w.national.Roots = w.national.Roots[:1]
 	}), verdict.Indeterminate, codes{verdict.AnchorRefused}},
 	{"a short key", rsaSigned(1024, true, nil), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
-	{"a short key, altered", rsaSigned(1024, true, otherSignatureXML), verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
+	{
+		"a short key, altered",
+		rsaSigned(1024, true, otherSignatureXML),
+		verdict.Indeterminate,
+		codes{verdict.AlgorithmNotAccepted},
+	},
 	{"an older signature with RSA that is not granted", func(w *world) {
 		rsaSigned(2048, false, nil)(newWorld(w.t))
 		w.sealed(func(x *sealing) {

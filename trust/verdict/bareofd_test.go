@@ -38,7 +38,9 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 	}
 	again := func(f ofdtest.Files) ofdtest.Files { return f.Sign(t, signing) }
 	byHarbour := func(f ofdtest.Files) ofdtest.Files {
-		return f.Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: byHarbour().Value.Signer, Time: issued}})
+		return f.Sign(t, ofdtest.Signing{
+			Value: ofdtest.Value{Form: ofdtest.Message, Signer: byHarbour().Value.Signer, Time: issued},
+		})
 	}
 	for name, row := range map[string]struct {
 		files  ofdtest.Files
@@ -47,21 +49,87 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 		want   verdict.Result
 		codes  codes
 	}{
-		"no statement":                      {sign(), 0, nil, verdict.Indeterminate, codes{verdict.FileStatusNotStated}},
-		"a placeholder as its identifier":   {sign("ZZBS", "无", "ZZLXDM", residence), 0, nil, verdict.Indeterminate, codes{verdict.FileStatusNotStated}},
-		"affirmed":                          {sign(), affirmed, nil, verdict.Valid, nil},
-		"affirmed, and packed anew":         {sign(), affirmed, repacked, verdict.Valid, nil},
-		"affirmed, and another signs":       {sign(), affirmed, byHarbour, verdict.Valid, codes{verdict.LaterSignature}},
-		"affirmed, and signed again":        {sign(), affirmed, again, verdict.Indeterminate, codes{verdict.FileStatusNotStated}},
-		"revoked":                           {sign(), revoked, nil, verdict.Invalid, codes{verdict.CredentialRevoked}},
-		"revoked, and packed anew":          {sign(), revoked, repacked, verdict.Invalid, codes{verdict.CredentialRevoked}},
-		"revoked, and signed again":         {sign(), revoked, again, verdict.Invalid, codes{verdict.CredentialRevoked}},
-		"a granted type":                    {sign("ZZLXDM", residence), affirmed, nil, verdict.Valid, nil},
-		"another type":                      {sign("ZZLXDM", "other"), affirmed, nil, verdict.Indeterminate, codes{verdict.TypeNotGranted}},
-		"an end that has passed":            {sign("有效期至", "20200101"), affirmed, nil, verdict.Invalid, codes{verdict.Expired}},
-		"unsigned data of its maker":        {ofdtest.Document("producer", "x").Sign(t, withoutEntry), affirmed, nil, verdict.Valid, nil},
-		"an unsigned field of a licence":    {ofdtest.Document("持证主体", "x").Sign(t, withoutEntry), affirmed, nil, verdict.Indeterminate, codes{verdict.ContentNotCovered}},
-		"unsigned data beside a signed end": {ofdtest.Document("producer", "x").With("CustomDatas.xml", ended).Sign(t, withoutEntry), affirmed, nil, verdict.Invalid, codes{verdict.Expired}},
+		"no statement": {
+			sign(),
+			0,
+			nil,
+			verdict.Indeterminate,
+			codes{verdict.FileStatusNotStated},
+		},
+		"a placeholder as its identifier": {
+			sign("ZZBS", "无", "ZZLXDM", residence),
+			0,
+			nil,
+			verdict.Indeterminate,
+			codes{verdict.FileStatusNotStated},
+		},
+		"affirmed":                  {sign(), affirmed, nil, verdict.Valid, nil},
+		"affirmed, and packed anew": {sign(), affirmed, repacked, verdict.Valid, nil},
+		"affirmed, and another signs": {
+			sign(),
+			affirmed,
+			byHarbour,
+			verdict.Valid,
+			codes{verdict.LaterSignature},
+		},
+		"affirmed, and signed again": {
+			sign(),
+			affirmed,
+			again,
+			verdict.Indeterminate,
+			codes{verdict.FileStatusNotStated},
+		},
+		"revoked": {sign(), revoked, nil, verdict.Invalid, codes{verdict.CredentialRevoked}},
+		"revoked, and packed anew": {
+			sign(),
+			revoked,
+			repacked,
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked},
+		},
+		"revoked, and signed again": {
+			sign(),
+			revoked,
+			again,
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked},
+		},
+		"a granted type": {sign("ZZLXDM", residence), affirmed, nil, verdict.Valid, nil},
+		"another type": {
+			sign("ZZLXDM", "other"),
+			affirmed,
+			nil,
+			verdict.Indeterminate,
+			codes{verdict.TypeNotGranted},
+		},
+		"an end that has passed": {
+			sign("有效期至", "20200101"),
+			affirmed,
+			nil,
+			verdict.Invalid,
+			codes{verdict.Expired},
+		},
+		"unsigned data of its maker": {
+			ofdtest.Document("producer", "x").Sign(t, withoutEntry),
+			affirmed,
+			nil,
+			verdict.Valid,
+			nil,
+		},
+		"an unsigned field of a licence": {
+			ofdtest.Document("持证主体", "x").Sign(t, withoutEntry),
+			affirmed,
+			nil,
+			verdict.Indeterminate,
+			codes{verdict.ContentNotCovered},
+		},
+		"unsigned data beside a signed end": {
+			ofdtest.Document("producer", "x").With("CustomDatas.xml", ended).Sign(t, withoutEntry),
+			affirmed,
+			nil,
+			verdict.Invalid,
+			codes{verdict.Expired},
+		},
 	} {
 		for _, coverage := range []list.Coverage{{Kind: list.CoverageNone}, {Kind: list.CoverageLog, Since: grant}} {
 			w := newWorld(t)
@@ -80,7 +148,8 @@ func TestOFDWithoutAnIdentifier(t *testing.T) {
 			}
 			v := w.present(files.Zip(t))
 			if v.Result != row.want || !slices.Equal(findingsOf(v), row.codes) {
-				t.Errorf("%s, coverage %s: verdict = %s %v, want %s %v", name, coverage.Kind, v.Result, findingsOf(v), row.want, row.codes)
+				t.Errorf("%s, coverage %s: verdict = %s %v, want %s %v",
+					name, coverage.Kind, v.Result, findingsOf(v), row.want, row.codes)
 			}
 			if slices.ContainsFunc(v.Credential.Face, func(c verdict.Claim) bool { return c.Value == "x" }) {
 				t.Errorf("%s: face = %v, want no unsigned field", name, v.Credential.Face)

@@ -33,7 +33,12 @@ type HomeAnswer struct {
 }
 
 // barredBy maps the statuses of an answer that are not in force to their findings.
-var barredBy = map[string]Finding{query.Revoked: CredentialRevoked, query.Suspended: CredentialSuspended, query.Expired: Expired, query.NotYetValid: NotYetValid}
+var barredBy = map[string]Finding{
+	query.Revoked:     CredentialRevoked,
+	query.Suspended:   CredentialSuspended,
+	query.Expired:     Expired,
+	query.NotYetValid: NotYetValid,
+}
 
 // OfHome returns the verdict on a province's own code. q is the query about it, and a the answer, which the caller has authenticated.
 // The result is Valid only for a live code whose licences are all in force and match what q states. It is Invalid only for an expired

@@ -16,7 +16,12 @@ func showing(match query.Match, statuses ...string) query.Answer {
 	var body query.CodeAnswer
 	for _, status := range statuses {
 		status, reason, _ := strings.Cut(status, " ")
-		body.Licences = append(body.Licences, query.Shown{Type: "11100000000013127D001", Authority: "440100", Status: status, Reason: reason})
+		body.Licences = append(body.Licences, query.Shown{
+			Type:      "11100000000013127D001",
+			Authority: "440100",
+			Status:    status,
+			Reason:    reason,
+		})
 	}
 	return query.Answer{Outcome: query.Answered, Match: match, Body: trusttest.Must(json.Marshal(body))}
 }
@@ -28,29 +33,155 @@ var homeRows = map[string]struct {
 	want    verdict.Result
 	codes   codes
 }{
-	"in force":                 {showing("", "active", "active"), false, "", verdict.Valid, codes{verdict.HomeConfirmed}},
-	"the named holder":         {showing(query.Same, "active"), false, "甲", verdict.Valid, codes{verdict.HomeConfirmed}},
-	"the name was ignored":     {showing("", "active"), false, "甲", verdict.Indeterminate, codes{verdict.CodeOfAnother}},
-	"somebody else":            {showing(query.Different), false, "甲", verdict.Indeterminate, codes{verdict.CodeOfAnother}},
-	"different, yet shown":     {showing(query.Different, "active"), false, "", verdict.Indeterminate, codes{verdict.HomeUnavailable}},
-	"no licence":               {showing(""), false, "", verdict.Indeterminate, codes{verdict.HomeUnavailable}},
-	"all ended":                {showing("", "revoked", "expired", "revoked"), false, "", verdict.Invalid, codes{verdict.Expired, verdict.CredentialRevoked}},
-	"one of two revoked":       {showing("", "active", "revoked"), false, "", verdict.Indeterminate, codes{verdict.StatusesDiffer}},
-	"one of two unclear":       {showing("", "unknown", "revoked"), false, "", verdict.Indeterminate, codes{verdict.StatusesDiffer}},
-	"a new status":             {showing("", "dormant"), false, "", verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
-	"unknown for a reason":     {showing("", "unknown identifier-not-linked"), false, "", verdict.Indeterminate, codes{verdict.IdentifierNotLinked}},
-	"a reason that would pass": {showing("", "unknown status-not-published"), false, "", verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
-	"printed":                  {showing("", "active"), true, "", verdict.Indeterminate, codes{verdict.RegisterHasRecord}},
-	"printed and revoked":      {showing("", "revoked"), true, "", verdict.Invalid, codes{verdict.CredentialRevoked}},
-	"unknown":                  {query.Answer{Outcome: query.NotFound}, false, "", verdict.Indeterminate, codes{verdict.CodeUnknown}},
-	"printed and unknown":      {query.Answer{Outcome: query.NotFound}, true, "", verdict.Indeterminate, codes{verdict.RegisterShowsNothing}},
-	"expired":                  {query.Answer{Outcome: query.NotAllowed, Reason: query.ReasonCodeEnded}, false, "", verdict.Invalid, codes{verdict.CodeEnded}},
-	"used":                     {query.Answer{Outcome: query.NotAllowed, Reason: query.ReasonCodeSpent}, false, "", verdict.Indeterminate, codes{verdict.CodeUsed}},
-	"closed":                   {query.Answer{Outcome: query.NotAllowed, Reason: "right-needed"}, false, "", verdict.Indeterminate, codes{verdict.CodeNotAllowed}},
-	"limited":                  {query.Answer{Outcome: query.Limited, Reason: "too-many-guesses"}, false, "", verdict.Indeterminate, codes{verdict.CodeRateLimited}},
-	"unreachable":              {query.Answer{Outcome: query.TryLater, Reason: "home-unreachable"}, false, "", verdict.Indeterminate, codes{verdict.HomeUnavailable}},
-	"answered without a body":  {query.Answer{Outcome: query.Answered, Status: "active"}, false, "", verdict.Indeterminate, codes{verdict.HomeUnavailable}},
-	"no purpose":               {query.Answer{Outcome: query.Malformed, Reason: "purpose-needed"}, false, "", verdict.Indeterminate, codes{verdict.CodeNeedsPurpose}},
+	"in force": {
+		showing("", "active", "active"),
+		false,
+		"",
+		verdict.Valid,
+		codes{verdict.HomeConfirmed},
+	},
+	"the named holder": {
+		showing(query.Same, "active"),
+		false,
+		"甲",
+		verdict.Valid,
+		codes{verdict.HomeConfirmed},
+	},
+	"the name was ignored": {
+		showing("", "active"),
+		false,
+		"甲",
+		verdict.Indeterminate,
+		codes{verdict.CodeOfAnother},
+	},
+	"somebody else": {
+		showing(query.Different),
+		false,
+		"甲",
+		verdict.Indeterminate,
+		codes{verdict.CodeOfAnother},
+	},
+	"different, yet shown": {
+		showing(query.Different, "active"),
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.HomeUnavailable},
+	},
+	"no licence": {showing(""), false, "", verdict.Indeterminate, codes{verdict.HomeUnavailable}},
+	"all ended": {
+		showing("", "revoked", "expired", "revoked"),
+		false,
+		"",
+		verdict.Invalid,
+		codes{verdict.Expired, verdict.CredentialRevoked},
+	},
+	"one of two revoked": {
+		showing("", "active", "revoked"),
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.StatusesDiffer},
+	},
+	"one of two unclear": {
+		showing("", "unknown", "revoked"),
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.StatusesDiffer},
+	},
+	"a new status": {
+		showing("", "dormant"),
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.CredentialStatusOther},
+	},
+	"unknown for a reason": {
+		showing("", "unknown identifier-not-linked"),
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.IdentifierNotLinked},
+	},
+	"a reason that would pass": {
+		showing("", "unknown status-not-published"),
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.CredentialStatusOther},
+	},
+	"printed": {
+		showing("", "active"),
+		true,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.RegisterHasRecord},
+	},
+	"printed and revoked": {showing("", "revoked"), true, "", verdict.Invalid, codes{verdict.CredentialRevoked}},
+	"unknown": {
+		query.Answer{Outcome: query.NotFound},
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.CodeUnknown},
+	},
+	"printed and unknown": {
+		query.Answer{Outcome: query.NotFound},
+		true,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.RegisterShowsNothing},
+	},
+	"expired": {
+		query.Answer{Outcome: query.NotAllowed, Reason: query.ReasonCodeEnded},
+		false,
+		"",
+		verdict.Invalid,
+		codes{verdict.CodeEnded},
+	},
+	"used": {
+		query.Answer{Outcome: query.NotAllowed, Reason: query.ReasonCodeSpent},
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.CodeUsed},
+	},
+	"closed": {
+		query.Answer{Outcome: query.NotAllowed, Reason: "right-needed"},
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.CodeNotAllowed},
+	},
+	"limited": {
+		query.Answer{Outcome: query.Limited, Reason: "too-many-guesses"},
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.CodeRateLimited},
+	},
+	"unreachable": {
+		query.Answer{Outcome: query.TryLater, Reason: "home-unreachable"},
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.HomeUnavailable},
+	},
+	"answered without a body": {
+		query.Answer{Outcome: query.Answered, Status: "active"},
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.HomeUnavailable},
+	},
+	"no purpose": {
+		query.Answer{Outcome: query.Malformed, Reason: "purpose-needed"},
+		false,
+		"",
+		verdict.Indeterminate,
+		codes{verdict.CodeNeedsPurpose},
+	},
 }
 
 func TestOfHome(t *testing.T) {
@@ -58,7 +189,8 @@ func TestOfHome(t *testing.T) {
 		q := query.Query{Home: "440000", Holder: query.Holder{Name: r.name}}
 		v := verdict.OfHome(nil, verdict.Input{Now: 1}, verdict.HomeAnswer{Printed: r.printed}, &q, &r.answer)
 		if v.Result != r.want || !slices.Equal(findingsOf(v), r.codes) || v.Basis != verdict.ByHome {
-			t.Errorf("%s: OfHome = %s %v by %s, want %s %v by the home", name, v.Result, findingsOf(v), v.Basis, r.want, r.codes)
+			t.Errorf("%s: OfHome = %s %v by %s, want %s %v by the home",
+				name, v.Result, findingsOf(v), v.Basis, r.want, r.codes)
 		}
 	}
 	if v := newWorld(t).judge(); v.Basis != verdict.BySignature {

@@ -53,13 +53,15 @@ func TestSpentAnywhere(t *testing.T) {
 			}
 			if !v.Has(verdict.TooCostly) {
 				if v.Result != whole.Result || !slices.Equal(findingsOf(v), findingsOf(whole)) {
-					t.Errorf("%s: after %d of work %s %v, want %s %v", c.name, work, v.Result, findingsOf(v), whole.Result, findingsOf(whole))
+					t.Errorf("%s: after %d of work %s %v, want %s %v",
+						c.name, work, v.Result, findingsOf(v), whole.Result, findingsOf(whole))
 				}
 				break
 			}
 			spent++
 			if v.Result != verdict.Indeterminate || len(v.Reasons) != 1 || v.Issuer != nil {
-				t.Errorf("%s: after %d of work %s %v, want only that it costs too much", c.name, work, v.Result, findingsOf(v))
+				t.Errorf("%s: after %d of work %s %v, want only that it costs too much",
+					c.name, work, v.Result, findingsOf(v))
 			}
 		}
 		if spent < 3 {

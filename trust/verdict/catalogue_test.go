@@ -14,12 +14,24 @@ import (
 )
 
 var (
-	residenceEntry = national.CredentialType{Code: residence, NameZH: "居住证", NameEN: "Residence permit", DefinedBy: "示例部"}
-	healthEntry    = national.CredentialType{Code: health, NameZH: "健康证", NameEN: "Health certificate", DefinedBy: "示例部"}
+	residenceEntry = national.CredentialType{
+		Code:      residence,
+		NameZH:    "居住证",
+		NameEN:    "Residence permit",
+		DefinedBy: "示例部",
+	}
+	healthEntry = national.CredentialType{
+		Code:      health,
+		NameZH:    "健康证",
+		NameEN:    "Health certificate",
+		DefinedBy: "示例部",
+	}
 )
 
 func catalogued(w *world, entries ...national.CredentialType) {
-	w.national.Catalogue = slices.SortedFunc(slices.Values(entries), func(a, b national.CredentialType) int { return strings.Compare(a.Code, b.Code) })
+	w.national.Catalogue = slices.SortedFunc(slices.Values(entries), func(a, b national.CredentialType) int {
+		return strings.Compare(a.Code, b.Code)
+	})
 }
 
 func titled(w *world, name string) {
@@ -56,7 +68,8 @@ func TestTheCatalogueNamesTheType(t *testing.T) {
 		v := w.judge()
 		got := v.Credential.TypeName + "/" + v.Credential.TypeNameEN
 		if got != r.want || v.Has(verdict.TypeNameMismatch) != r.noted || v.Result != verdict.Valid {
-			t.Errorf("%d entries, face %q: %s, named %q with %v, want valid and %q", len(r.entries), r.face, v.Result, got, findingsOf(v), r.want)
+			t.Errorf("%d entries, face %q: %s, named %q with %v, want valid and %q",
+				len(r.entries), r.face, v.Result, got, findingsOf(v), r.want)
 		}
 		if got := receipt.New(shanghai, "node", v).Type; got != v.Credential.TypeName {
 			t.Errorf("face %q: the receipt's type = %q, want %q", r.face, got, v.Credential.TypeName)
@@ -88,13 +101,26 @@ func TestTheCatalogueNamesWhatAHomeShows(t *testing.T) {
 		local  = "11100000000013127D999"
 	)
 	w := newWorld(t)
-	catalogued(w, national.CredentialType{Code: listed, NameZH: "居民身份证", NameEN: "Identity card", DefinedBy: "公安部"})
+	catalogued(w, national.CredentialType{
+		Code:      listed,
+		NameZH:    "居民身份证",
+		NameEN:    "Identity card",
+		DefinedBy: "公安部",
+	})
 	shown := func(code, name string) query.Shown {
 		return query.Shown{Type: code, TypeName: name, TypeNameEN: "Passport", Authority: "440100", Status: "active"}
 	}
-	body := query.CodeAnswer{Licences: []query.Shown{shown(listed, "护照"), shown(local, "居民身份证"), shown(local, "借书证")}}
+	body := query.CodeAnswer{
+		Licences: []query.Shown{shown(listed, "护照"), shown(local, "居民身份证"), shown(local, "借书证")},
+	}
 	view := w.view()
-	v := verdict.OfHome(view, verdict.Input{Now: now}, verdict.HomeAnswer{}, &query.Query{Home: shanghai}, &query.Answer{Outcome: query.Answered, Body: must(json.Marshal(body))})
+	v := verdict.OfHome(
+		view,
+		verdict.Input{Now: now},
+		verdict.HomeAnswer{},
+		&query.Query{Home: shanghai},
+		&query.Answer{Outcome: query.Answered, Body: must(json.Marshal(body))},
+	)
 	var got []string
 	for _, l := range v.Home.Licences {
 		got = append(got, l.TypeName+"/"+l.TypeNameEN)

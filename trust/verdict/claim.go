@@ -36,13 +36,20 @@ type claim struct {
 	rooted       bool                 // path leads to a national root
 	miscertified bool                 // path names a root or a listed CA, which did not or may not certify it
 
-	code    string           // the credit code in leaf, or ""
-	codes   []string         // the authorities that the credential, its identifier and leaf name
-	placed  bool             // the credential or one of the codes names a province, which need not have joined
-	homes   []trust.Province // the province that the credential names, and the homes of codes
-	owners  []trust.Province // those of homes that are authoritative for codes[0], the authority in whose name it was issued
-	anchors []*list.Anchored // the named anchor, and those that have one of codes in its home
-	named   []*list.Anchored // those of anchors in whose name it was issued: the named one, and those of codes[0]
+	// the credit code in leaf, or ""
+	code string
+	// the authorities that the credential, its identifier and leaf name
+	codes []string
+	// the credential or one of the codes names a province, which need not have joined
+	placed bool
+	// the province that the credential names, and the homes of codes
+	homes []trust.Province
+	// those of homes that are authoritative for codes[0], the authority in whose name it was issued
+	owners []trust.Province
+	// the named anchor, and those that have one of codes in its home
+	anchors []*list.Anchored
+	// those of anchors in whose name it was issued: the named one, and those of codes[0]
+	named []*list.Anchored
 }
 
 func (j *judgement) readClaim() claim {
@@ -134,7 +141,9 @@ func (j *judgement) findRoot(c *claim, carried []*certs.Certificate) {
 	unchecked := func(below *certs.Certificate) bool {
 		return below.SignatureError() == certs.ErrAlgorithm && below.Issuer() != below.Subject()
 	}
-	c.miscertified = pool.Top(c.leaf) == nil && slices.ContainsFunc(carried, namesKnown) && !slices.ContainsFunc(carried, unchecked)
+	c.miscertified = pool.Top(c.leaf) == nil &&
+		slices.ContainsFunc(carried, namesKnown) &&
+		!slices.ContainsFunc(carried, unchecked)
 }
 
 // creditCode returns the unified social credit code of a certificate's owner, or "".
@@ -154,7 +163,8 @@ func (c *claim) belongsTo(a *list.Anchored) bool {
 	if a.Covers(c.leaf) || c.code == a.Authority {
 		return true
 	}
-	return !a.Certificate.CA && (a.Certificate.Subject() == c.leaf.Subject() || (c.code != "" && c.code == creditCode(a.Certificate)))
+	return !a.Certificate.CA &&
+		(a.Certificate.Subject() == c.leaf.Subject() || (c.code != "" && c.code == creditCode(a.Certificate)))
 }
 
 // authoritiesIn returns the claimed authorities that a province lists.

@@ -53,7 +53,8 @@ func TestConformanceLapses(t *testing.T) {
 		w.lists[shanghai].Anchors = []list.Anchor{}
 		w.age(10)
 		if v := w.judge(); !slices.Equal(findingsOf(v), notEnrolled) || !v.Claimed.Signed || !v.Claimed.ChainsToRoot {
-			t.Errorf("%s, nobody listed: %v %+v, want only issuer-not-enrolled, signed and chained", file, findingsOf(v), v.Claimed)
+			t.Errorf("%s, nobody listed: %v %+v, want only issuer-not-enrolled, signed and chained",
+				file, findingsOf(v), v.Claimed)
 		}
 		for _, name := range []string{"maker", "maker-code", "maker-ended", "maker-server", "signer", "stamper-plain"} {
 			a := anchor(name, c.Authority, certificate(name))
@@ -61,7 +62,11 @@ func TestConformanceLapses(t *testing.T) {
 			a.StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 			a.Formats = []string{"OFD"}
 			a.CredentialTypes = []string{c.Type}
-			a.Roles = map[string][]list.Role{"ma": {list.RoleSealMaker}, "si": {list.RoleIssuer}, "st": {list.RoleTimeStamp}}[name[:2]]
+			a.Roles = map[string][]list.Role{
+				"ma": {list.RoleSealMaker},
+				"si": {list.RoleIssuer},
+				"st": {list.RoleTimeStamp},
+			}[name[:2]]
 			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, a)
 		}
 		if v := w.judge(); v.Result != want.result || !v.Has(want.code) {
@@ -201,7 +206,8 @@ func TestConformanceProvincialCAs(t *testing.T) {
 				c.Anchor = "genuine"
 				w.c = w.issue(c, keys().leafKey, chain...)
 				if v := w.judge(); v.Result == verdict.Valid || !v.Has(verdict.IssuerInDoubt) {
-					t.Errorf("%s with %d subjects, %d carried: %s %v, want the issuer in doubt", ca.SubjectText, len(subjects), len(chain), v.Result, findingsOf(v))
+					t.Errorf("%s with %d subjects, %d carried: %s %v, want the issuer in doubt",
+						ca.SubjectText, len(subjects), len(chain), v.Result, findingsOf(v))
 				}
 			}
 			if v := newWorldJudged(w); v.Result != verdict.Valid {
@@ -212,7 +218,9 @@ func TestConformanceProvincialCAs(t *testing.T) {
 }
 
 func sortGenuine(w *world) {
-	slices.SortFunc(w.lists[shanghai].Anchors, func(a, b list.Anchor) int { return bytes.Compare([]byte(a.ID), []byte(b.ID)) })
+	slices.SortFunc(w.lists[shanghai].Anchors, func(a, b list.Anchor) int {
+		return bytes.Compare([]byte(a.ID), []byte(b.ID))
+	})
 }
 
 // TestConformanceMakersHabits judges files in encodings that real seal software writes.
@@ -286,7 +294,13 @@ func TestConformanceSealedPDF(t *testing.T) {
 			t.Errorf("%s: %s %v, want %s %s", name, v.Result, findingsOf(v), result, code)
 		}
 	}
-	for _, name := range []string{"seal-z-digest-no-form", "seal-plain-digest", "cms-sm2", "cms-sm2-twice", "cms-sm2-digest-inside"} {
+	for _, name := range []string{
+		"seal-z-digest-no-form",
+		"seal-plain-digest",
+		"cms-sm2",
+		"cms-sm2-twice",
+		"cms-sm2-digest-inside",
+	} {
 		check(name, verdict.Indeterminate, verdict.FileStatusNotStated)
 	}
 	check("seal-z-digest-saved-by-viewer", verdict.Indeterminate, verdict.ChangedAfterSealing)
@@ -329,7 +343,9 @@ func TestConformanceCodes(t *testing.T) {
 		}
 	}
 	recognized := 0
-	for line := range strings.Lines(string(must(os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", "real", "codes.tsv"))))) {
+	for line := range strings.Lines(
+		string(must(os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", "real", "codes.tsv")))),
+	) {
 		row := strings.Split(strings.TrimSpace(line), "\t")
 		if len(row) != 4 || homeOf[row[0]] == "" {
 			continue
@@ -343,8 +359,13 @@ func TestConformanceCodes(t *testing.T) {
 		for _, input := range []string{text, photoOf(text)} {
 			v, _ := w.scan(input)
 			c := v.Candidates
-			if v.Result != verdict.Indeterminate || len(c) != 1 || c[0].Pattern != name || c[0].Province != homeOf[name] || c[0].Kind != kind {
-				t.Errorf("%s = %s %v with %v, want the one candidate of %s", name, v.Result, findingsOf(v), c, homeOf[name])
+			if v.Result != verdict.Indeterminate ||
+				len(c) != 1 ||
+				c[0].Pattern != name ||
+				c[0].Province != homeOf[name] ||
+				c[0].Kind != kind {
+				t.Errorf("%s = %s %v with %v, want the one candidate of %s",
+					name, v.Result, findingsOf(v), c, homeOf[name])
 			}
 		}
 		recognized++

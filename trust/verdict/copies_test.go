@@ -75,13 +75,43 @@ func TestCopyIsJudgedAndChecked(t *testing.T) {
 		code   verdict.Finding
 		err    error
 	}{
-		"as made":                {func(*copying) {}, verdict.Valid, verdict.AnnotatedCopy, nil},
-		"in base64":              {func(c *copying) { c.copy = base64.StdEncoding.AppendEncode(nil, c.copy) }, verdict.Valid, verdict.AnnotatedCopy, copies.ErrFormat},
-		"revoked":                {func(c *copying) { under(subjectKey(1), police, 1, statuslog.StatusRevoked)(c.world) }, verdict.Invalid, verdict.CredentialRevoked, copies.ErrInvalid},
-		"ended":                  {func(c *copying) { c.q.Now = c.query.Until + 1 }, verdict.Invalid, verdict.CopyEnded, copies.ErrExpiry},
-		"status unknown":         {func(c *copying) { c.q.SubjectKeys = nil }, verdict.Indeterminate, verdict.SubjectKeyMissing, nil},
-		"clock in doubt":         {func(c *copying) { c.q.ClockInDoubt = true }, verdict.Indeterminate, verdict.ClockInDoubt, copies.ErrUndecided},
-		"sealer without a grant": {func(c *copying) { c.police().Formats = []string{"HT1"} }, verdict.Indeterminate, verdict.FormatNotGranted, copies.ErrUndecided},
+		"as made": {func(*copying) {}, verdict.Valid, verdict.AnnotatedCopy, nil},
+		"in base64": {
+			func(c *copying) { c.copy = base64.StdEncoding.AppendEncode(nil, c.copy) },
+			verdict.Valid,
+			verdict.AnnotatedCopy,
+			copies.ErrFormat,
+		},
+		"revoked": {
+			func(c *copying) { under(subjectKey(1), police, 1, statuslog.StatusRevoked)(c.world) },
+			verdict.Invalid,
+			verdict.CredentialRevoked,
+			copies.ErrInvalid,
+		},
+		"ended": {
+			func(c *copying) { c.q.Now = c.query.Until + 1 },
+			verdict.Invalid,
+			verdict.CopyEnded,
+			copies.ErrExpiry,
+		},
+		"status unknown": {
+			func(c *copying) { c.q.SubjectKeys = nil },
+			verdict.Indeterminate,
+			verdict.SubjectKeyMissing,
+			nil,
+		},
+		"clock in doubt": {
+			func(c *copying) { c.q.ClockInDoubt = true },
+			verdict.Indeterminate,
+			verdict.ClockInDoubt,
+			copies.ErrUndecided,
+		},
+		"sealer without a grant": {
+			func(c *copying) { c.police().Formats = []string{"HT1"} },
+			verdict.Indeterminate,
+			verdict.FormatNotGranted,
+			copies.ErrUndecided,
+		},
 	} {
 		for _, format := range []string{copies.OFD, copies.PDF} {
 			c := newCopying(t, format)
@@ -100,7 +130,10 @@ func TestCopyMustAnswerTheQuery(t *testing.T) {
 	foreign := func(marks ...string) func(*copying) { // made by other software
 		return func(c *copying) {
 			c.sealed(func(x *sealing) {
-				x.metadata = append(append(x.metadata, "JZJZZSY", html.EscapeString(copies.CauseOf(&c.query))), marks...)
+				x.metadata = append(
+					append(x.metadata, "JZJZZSY", html.EscapeString(copies.CauseOf(&c.query))),
+					marks...,
+				)
 			})
 			c.copy = c.file
 		}
@@ -179,8 +212,19 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 		}, verdict.Indeterminate},
 		"no grant": {func(w *world) { w.police().Formats = []string{"HT1"} }, verdict.Indeterminate},
 		"certificate revoked": {func(w *world) {
-			key := subjectOf{shanghai, statuslog.KindCertificate, statuslog.CertificateSubject(originals[0].Issuer(), originals[0].SerialDER)}
-			w.log.entries[key] = []statuslog.Entry{{Authority: police, Event: statuslog.Event{Kind: statuslog.KindCertificate, Status: statuslog.StatusRevoked, Effective: issued}}}
+			key := subjectOf{
+				shanghai,
+				statuslog.KindCertificate,
+				statuslog.CertificateSubject(originals[0].Issuer(), originals[0].SerialDER),
+			}
+			w.log.entries[key] = []statuslog.Entry{{
+				Authority: police,
+				Event: statuslog.Event{
+					Kind:      statuslog.KindCertificate,
+					Status:    statuslog.StatusRevoked,
+					Effective: issued,
+				},
+			}}
 		}, verdict.Invalid},
 	} {
 		c := &copying{world: newWorld(t)}
@@ -191,7 +235,8 @@ func TestCopyIsNoBetterThanItsOriginal(t *testing.T) {
 			original := c.verify(c.file)
 			v := c.verify(file)
 			if original.Result != row.want || v.Result != row.want {
-				t.Errorf("%s: original %s, %s %s %v, want %s", name, original.Result, form, v.Result, v.Reasons, row.want)
+				t.Errorf("%s: original %s, %s %s %v, want %s",
+					name, original.Result, form, v.Result, v.Reasons, row.want)
 			}
 		}
 	}
@@ -214,27 +259,74 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 		result   verdict.Result
 		code     verdict.Finding
 	}{
-		"a copy":                       {good, nil, verdict.Valid, verdict.AnnotatedCopy},
-		"an original":                  {id, nil, verdict.Indeterminate, verdict.RoleNotGranted},
-		"no original's signer":         {slices.Concat(id, marks[:4]), nil, verdict.Indeterminate, verdict.RoleNotGranted},
-		"no identifier":                {marks, nil, verdict.Indeterminate, verdict.RoleNotGranted},
-		"no expiry":                    {slices.Concat(id, marks[:2], marks[4:]), nil, verdict.Indeterminate, verdict.RoleNotGranted},
-		"a late expiry":                {slices.Concat(id, marks[:3], []string{inDays(91)}, marks[4:]), nil, verdict.Indeterminate, verdict.RoleNotGranted},
-		"its own original":             {slices.Concat(id, marks[:5], []string{of(k.leaf)}), nil, verdict.Indeterminate, verdict.RoleNotGranted},
-		"a type that it lacks":         {good, func(w *world) { w.anchor(shanghai, "ca").CredentialTypes = []string{} }, verdict.Indeterminate, verdict.TypeNotGranted},
-		"a type that the issuer lacks": {good, func(w *world) { w.police().CredentialTypes = []string{} }, verdict.Indeterminate, verdict.TypeNotGranted},
+		"a copy":      {good, nil, verdict.Valid, verdict.AnnotatedCopy},
+		"an original": {id, nil, verdict.Indeterminate, verdict.RoleNotGranted},
+		"no original's signer": {
+			slices.Concat(id, marks[:4]),
+			nil,
+			verdict.Indeterminate,
+			verdict.RoleNotGranted,
+		},
+		"no identifier": {marks, nil, verdict.Indeterminate, verdict.RoleNotGranted},
+		"no expiry": {
+			slices.Concat(id, marks[:2], marks[4:]),
+			nil,
+			verdict.Indeterminate,
+			verdict.RoleNotGranted,
+		},
+		"a late expiry": {
+			slices.Concat(id, marks[:3], []string{inDays(91)}, marks[4:]),
+			nil,
+			verdict.Indeterminate,
+			verdict.RoleNotGranted,
+		},
+		"its own original": {
+			slices.Concat(id, marks[:5], []string{of(k.leaf)}),
+			nil,
+			verdict.Indeterminate,
+			verdict.RoleNotGranted,
+		},
+		"a type that it lacks": {
+			good,
+			func(w *world) { w.anchor(shanghai, "ca").CredentialTypes = []string{} },
+			verdict.Indeterminate,
+			verdict.TypeNotGranted,
+		},
+		"a type that the issuer lacks": {
+			good,
+			func(w *world) { w.police().CredentialTypes = []string{} },
+			verdict.Indeterminate,
+			verdict.TypeNotGranted,
+		},
 		"another authority's issuer, for a file that names no authority": {
 			good, func(w *world) {
 				w.police().Authority = cityHall
 				w.c.Authority = ""
 			}, verdict.Invalid, verdict.AuthorityMismatch,
 		},
-		"revoked":                      {good, under(held[0], police, 1, statuslog.StatusRevoked), verdict.Invalid, verdict.CredentialRevoked},
-		"before the issuer's coverage": {good, func(w *world) { w.police().StatusCoverage.Since = now + 1 }, verdict.Indeterminate, verdict.StatusNotCovered},
+		"revoked": {
+			good,
+			under(held[0], police, 1, statuslog.StatusRevoked),
+			verdict.Invalid,
+			verdict.CredentialRevoked,
+		},
+		"before the issuer's coverage": {
+			good,
+			func(w *world) { w.police().StatusCoverage.Since = now + 1 },
+			verdict.Indeterminate,
+			verdict.StatusNotCovered,
+		},
 		"a revoked certificate": {good, func(w *world) {
 			c := holderOf(k.leaf)
 			key := subjectOf{shanghai, statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER)}
-			w.log.entries[key] = []statuslog.Entry{{Authority: police, Event: statuslog.Event{Kind: statuslog.KindCertificate, Status: statuslog.StatusRevoked, Effective: issued}}}
+			w.log.entries[key] = []statuslog.Entry{{
+				Authority: police,
+				Event: statuslog.Event{
+					Kind:      statuslog.KindCertificate,
+					Status:    statuslog.StatusRevoked,
+					Effective: issued,
+				},
+			}}
 		}, verdict.Invalid, verdict.CertificateRevoked},
 		"a stolen key": {good, func(w *world) {
 			a := w.anchor(shanghai, "ca")
@@ -256,7 +348,9 @@ func TestCopyMakerSealsOnlyCopies(t *testing.T) {
 			row.change(w)
 		}
 		v := verdict.Judge(w.view(), &w.log, w.c, w.q)
-		if v.Result != row.result || !v.Has(row.code) || (v.Result == verdict.Valid && v.Has(verdict.StatusNotPublished)) {
+		if v.Result != row.result ||
+			!v.Has(row.code) ||
+			(v.Result == verdict.Valid && v.Has(verdict.StatusNotPublished)) {
 			t.Errorf("%s: verdict = %s %v, want %s %s", name, v.Result, v.Reasons, row.result, row.code)
 		}
 	}

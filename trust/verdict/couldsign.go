@@ -62,7 +62,14 @@ func (j *judgement) couldSign(v *Verdict, use *keyUse) {
 			break // the national list governs its roots
 		}
 		for entries, state := range j.statements(v, use, c) {
-			j.judgeSigning(v, &use.signing, &certificateCodes, fmt.Sprintf("certificate %d of the path", i+1), entries, state)
+			j.judgeSigning(
+				v,
+				&use.signing,
+				&certificateCodes,
+				fmt.Sprintf("certificate %d of the path", i+1),
+				entries,
+				state,
+			)
 		}
 		if use.logOpen {
 			j.judgeCRL(v, use, i)
@@ -93,7 +100,9 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	}
 	switch {
 	case err == nil:
-	case named && (errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)) && path[0].CanSignAsListed() == nil:
+	case named &&
+		(errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)) &&
+		path[0].CanSignAsListed() == nil:
 		v.report(CertificateUsageUnusual, err.Error())
 	default:
 		v.report(CertificateMayNotSign, err.Error())
@@ -110,7 +119,11 @@ func (j *judgement) judgePath(v *Verdict, use *keyUse) {
 	}) {
 		code = TimeZoneUnclear
 	}
-	v.report(code, fmt.Sprintf("certificate %d of the path runs from %s to %s, used %s", slices.Index(path, bad)+1, bad.NotBefore, bad.NotAfter, use.at))
+	v.report(
+		code,
+		fmt.Sprintf("certificate %d of the path runs from %s to %s, used %s",
+			slices.Index(path, bad)+1, bad.NotBefore, bad.NotAfter, use.at),
+	)
 }
 
 // judgeEntryGrant checks the status of the entry in its trust list.
@@ -205,7 +218,8 @@ func (j *judgement) judgeTheftElsewhere(v *Verdict, use *keyUse) {
 
 // namedAmong reports whether the subjects of an anchor name c.
 func namedAmong(c *certs.Certificate, subjects []string) bool {
-	return len(subjects) > 0 && (slices.Contains(subjects, c.OrganizationCode()) || slices.Contains(subjects, c.SubjectDigest().String()))
+	return len(subjects) > 0 &&
+		(slices.Contains(subjects, c.OrganizationCode()) || slices.Contains(subjects, c.SubjectDigest().String()))
 }
 
 // judgeSameKey looks for signs of a theft among the other certificates of the key, and among the events of the other authorities that
@@ -258,7 +272,8 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 	case newest == nil && partition != nil:
 		v.report(CRLNotLoaded, fmt.Sprintf("certificate %d of the path: no CRL of its CA has arrived", i+1))
 	case newest == nil:
-		if (i == 0 || i+2 < len(use.path)) && c.NamesCRL() { // the national list has the revocations of the CAs below a root
+		// the national list has the revocations of the CAs below a root
+		if (i == 0 || i+2 < len(use.path)) && c.NamesCRL() {
 			v.once(CRLNotChecked, "")
 		}
 	case moment > newest.Expires && p.Entry.Status != national.Withdrawn:
@@ -266,12 +281,22 @@ func (j *judgement) judgeCRL(v *Verdict, use *keyUse, i int) {
 		if moment > newest.Expires+trust.Time(p.Entry.ClocksOf(j.view.National.Policy).Grace) {
 			code = CRLPastGrace
 		}
-		v.report(code, fmt.Sprintf("certificate %d of the path: the last CRL of its CA was valid until %s", i+1, newest.Expires))
+		v.report(
+			code,
+			fmt.Sprintf("certificate %d of the path: the last CRL of its CA was valid until %s", i+1, newest.Expires),
+		)
 	case p.Entry.Status != national.Withdrawn:
 		if misses, err := use.log.MissesDelta(c, newest, moment); err != nil {
 			v.once(StatusUnavailable, "")
 		} else if misses {
-			v.once(CRLNotChecked, fmt.Sprintf("certificate %d of the path: a delta CRL or a further distribution point is not read, so revocations since %s may be missing", i+1, newest.Effective))
+			v.once(
+				CRLNotChecked,
+				fmt.Sprintf(
+					"certificate %d of the path: a delta CRL or a further distribution point is not read, so revocations since %s may be missing",
+					i+1,
+					newest.Effective,
+				),
+			)
 		}
 	}
 }

@@ -64,8 +64,20 @@ var allParties = map[string]party{
 	"original's signer": {func(w *world) *list.Anchor {
 		w.sealed(plain)
 		k := keys()
-		seal := ofdtest.Seal{Version: 4, Created: grant, From: grant, Until: end, Signers: [][]byte{k.leaf}, Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey}}
-		by := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal.Make(w.t), Originals: []*certs.Certificate{holderOf(k.police)}}
+		seal := ofdtest.Seal{
+			Version: 4,
+			Created: grant,
+			From:    grant,
+			Until:   end,
+			Signers: [][]byte{k.leaf},
+			Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+		}
+		by := copies.Sealer{
+			Key:         k.leafKey,
+			Certificate: k.leaf,
+			Seal:        seal.Make(w.t),
+			Originals:   []*certs.Certificate{holderOf(k.police)},
+		}
 		w.c = must(ofd.Read(must(copies.Make(w.file, copies.Order{Cause: "入学", Now: now}, by)), nil))
 		return w.police()
 	}, func() *sm2sig.PrivateKey { return keys().policeKey }, ""},
@@ -77,16 +89,25 @@ func TestOneRuleForEveryKey(t *testing.T) {
 		change func(*world, *list.Anchor, party)
 		want   verdict.Result
 	}{
-		"sound":              {func(*world, *list.Anchor, party) {}, verdict.Valid},
-		"withdrawn before":   {func(_ *world, a *list.Anchor, _ party) { withdraw(a, issued-day) }, verdict.Invalid},
-		"withdrawn later":    {func(_ *world, a *list.Anchor, _ party) { withdraw(a, issued+day) }, verdict.Valid},
-		"stolen":             {func(_ *world, a *list.Anchor, _ party) { stolen(a) }, verdict.Invalid},
-		"revoked by a CRL":   {func(w *world, a *list.Anchor, _ party) { revoke(w, statuslog.CRLAuthority, a.Certificate) }, verdict.Invalid},
-		"revoked by its own": {func(w *world, a *list.Anchor, _ party) { revoke(w, a.Authority, a.Certificate) }, verdict.Invalid},
+		"sound":            {func(*world, *list.Anchor, party) {}, verdict.Valid},
+		"withdrawn before": {func(_ *world, a *list.Anchor, _ party) { withdraw(a, issued-day) }, verdict.Invalid},
+		"withdrawn later":  {func(_ *world, a *list.Anchor, _ party) { withdraw(a, issued+day) }, verdict.Valid},
+		"stolen":           {func(_ *world, a *list.Anchor, _ party) { stolen(a) }, verdict.Invalid},
+		"revoked by a CRL": {
+			func(w *world, a *list.Anchor, _ party) { revoke(w, statuslog.CRLAuthority, a.Certificate) },
+			verdict.Invalid,
+		},
+		"revoked by its own": {
+			func(w *world, a *list.Anchor, _ party) { revoke(w, a.Authority, a.Certificate) },
+			verdict.Invalid,
+		},
 		"revoked by the root": {func(w *world, a *list.Anchor, _ party) {
 			w.rootRevokes(holderOf(a.Certificate), certs.Superseded, grant)
 		}, verdict.Invalid},
-		"its CRL never arrived": {func(_ *world, a *list.Anchor, _ party) { a.CRLs = []string{crlAddress} }, verdict.Indeterminate},
+		"its CRL never arrived": {
+			func(_ *world, a *list.Anchor, _ party) { a.CRLs = []string{crlAddress} },
+			verdict.Indeterminate,
+		},
 		"stolen under another certificate, role and authority": {func(w *world, _ *list.Anchor, p party) {
 			a := w.listAlso(recertified(p.key(), ""))
 			a.Roles = []list.Role{list.RoleTimeStamp}
@@ -112,7 +133,8 @@ func TestOneRuleForEveryKey(t *testing.T) {
 			want := row.want
 			if p.bad == verdict.TimeStampIgnored { // anybody can remove a stamp, so a bad one harms nothing
 				if v.Result != verdict.Valid || v.Has(verdict.TimeStamped) != (want == verdict.Valid) {
-					t.Errorf("%s, %s: verdict = %s %v, want valid, and the stamp to count: %v", who, name, v.Result, findingsOf(v), want == verdict.Valid)
+					t.Errorf("%s, %s: verdict = %s %v, want valid, and the stamp to count: %v",
+						who, name, v.Result, findingsOf(v), want == verdict.Valid)
 				}
 			} else if v.Result != want || (want == verdict.Invalid && p.bad != "" && !v.Has(p.bad)) {
 				t.Errorf("%s, %s: verdict = %s %v, want %s", who, name, v.Result, findingsOf(v), want)
@@ -145,7 +167,10 @@ func sharedPDF(other string, statements map[string]statuslog.Status, then ...cha
 // underVendor is an affirmed PDF of the police, under the certificate of a company in Zhejiang.
 func underVendor(w *world) {
 	k := keys()
-	by := ofdtest.Holder{Certificate: holderOf(recertified(k.leafKey, string(must(identifier.MakeUSCC("91", "330108", "00000007"))))), Key: k.leafKey}
+	by := ofdtest.Holder{
+		Certificate: holderOf(recertified(k.leafKey, string(must(identifier.MakeUSCC("91", "330108", "00000007"))))),
+		Key:         k.leafKey,
+	}
 	w.pdfWorld()
 	w.police().Certificate = by.Certificate.Raw
 	w.file = pdftest.Seal(w.t, pdftest.Document(), messageBy(by)).Data
@@ -157,13 +182,18 @@ func underVendor(w *world) {
 func underAnotherCA() ofdtest.Holder {
 	k := keys()
 	ca := certify("another licensed CA", k.subCAKey, k.root, k.rootKey, authorityOf(begin, end, -1))
-	return ofdtest.Holder{Certificate: certify("police", k.leafKey, ca, k.subCAKey, func(*certs.Template) {}), Key: k.leafKey}
+	return ofdtest.Holder{
+		Certificate: certify("police", k.leafKey, ca, k.subCAKey, func(*certs.Template) {}),
+		Key:         k.leafKey,
+	}
 }
 
 // namingCRL returns a certificate of the leaf's key that names a CRL which no anchor has.
 func namingCRL() []byte {
 	k := keys()
-	return certify("leaf", k.leafKey, k.ca, k.caKey, func(t *certs.Template) { t.CRLs = []string{"ldap://ca.example/cn=crl37"} }).Raw
+	return certify("leaf", k.leafKey, k.ca, k.caKey, func(t *certs.Template) {
+		t.CRLs = []string{"ldap://ca.example/cn=crl37"}
+	}).Raw
 }
 
 func signedAt(at trust.Time) change {
@@ -185,33 +215,62 @@ var keyRows = func() []row {
 	unclear := codes{verdict.TimeZoneUnclear}
 	revokeFile := func(w *world) { states(police, rangeOf(w.file), revoked)(w) }
 	return []row{
-		sealRow("a stolen key, in the name of its second authority", verdict.Invalid, codes{verdict.KeyCompromised}, func(w *world) {
-			w.paper(library, ofdtest.Holder{})
-			w.listAlso(keys().police)
-			withdraw(w.police(), issued-day)
-			stolen(w.police())
-		}),
-		sealRow("a shared key that the other authority has revoked", verdict.Indeterminate, codes{verdict.KeyInDoubt}, sealedPlainly, func(w *world) {
-			w.listAlso(keys().police)
-			w.say(shanghai, library, 0, revokedLongAgo(keys().police))
-		}),
-		sealRow("a shared key that the other authority no longer uses", verdict.Valid, nil, sealedPlainly, func(w *world) {
-			withdraw(w.listAlso(keys().police), grant+1)
-			e := revokedLongAgo(keys().police)
-			e.Status = statuslog.StatusCancelled
-			w.say(shanghai, library, 0, e)
-		}),
+		sealRow(
+			"a stolen key, in the name of its second authority",
+			verdict.Invalid,
+			codes{verdict.KeyCompromised},
+			func(w *world) {
+				w.paper(library, ofdtest.Holder{})
+				w.listAlso(keys().police)
+				withdraw(w.police(), issued-day)
+				stolen(w.police())
+			},
+		),
+		sealRow(
+			"a shared key that the other authority has revoked",
+			verdict.Indeterminate,
+			codes{verdict.KeyInDoubt},
+			sealedPlainly,
+			func(w *world) {
+				w.listAlso(keys().police)
+				w.say(shanghai, library, 0, revokedLongAgo(keys().police))
+			},
+		),
+		sealRow(
+			"a shared key that the other authority no longer uses",
+			verdict.Valid,
+			nil,
+			sealedPlainly,
+			func(w *world) {
+				withdraw(w.listAlso(keys().police), grant+1)
+				e := revokedLongAgo(keys().police)
+				e.Status = statuslog.StatusCancelled
+				w.say(shanghai, library, 0, e)
+			},
+		),
 		{"a CA's key that is stolen in another authority's entry", func(w *world) {
 			w.carry(keys().leaf)
 			stolen(w.listAlso(keys().ca.Raw))
 		},
 			verdict.Invalid, codes{verdict.KeyCompromised}},
 		{"the same above a certificate that is listed itself", func(w *world) {
-			w.police().Certificate = certify("police", keys().policeKey, keys().ca, keys().caKey, func(t *certs.Template) { t.OrganizationCode = "" }).Raw
+			w.police().Certificate = certify(
+				"police",
+				keys().policeKey,
+				keys().ca,
+				keys().caKey,
+				func(t *certs.Template) { t.OrganizationCode = "" },
+			).Raw
 			stolen(w.anchor(shanghai, "ca"))
 		}, verdict.Valid, nil},
 		{"the same, and the CA's entry names its subject", func(w *world) {
-			w.police().Certificate = certify("police", keys().policeKey, keys().ca, keys().caKey, func(*certs.Template) {}).Raw
+			w.police().Certificate = certify(
+				"police",
+				keys().policeKey,
+				keys().ca,
+				keys().caKey,
+				func(*certs.Template) {},
+			).Raw
 			stolen(w.anchor(shanghai, "ca"))
 		}, verdict.Invalid, codes{verdict.KeyCompromised}},
 		{"stolen in one province, granted in another", func(w *world) {
@@ -225,9 +284,24 @@ var keyRows = func() []row {
 			w.adjust = func(v *registry.View) { v.Provinces[shanghai].Shrunk = "anchor police" }
 		}), verdict.Indeterminate, inDoubt},
 
-		{"an authority changes its CA", func(w *world) { w.paper(police, underAnotherCA()) }, verdict.Indeterminate, inDoubt},
-		{"a platform seals for an authority that is not listed", func(w *world) { w.paper(unenrolled, ofdtest.Holder{}) }, verdict.Indeterminate, notEnrolled},
-		{"a platform seals for one that has listed other keys", func(w *world) { w.paper(harbour, ofdtest.Holder{}) }, verdict.Indeterminate, inDoubt},
+		{
+			"an authority changes its CA",
+			func(w *world) { w.paper(police, underAnotherCA()) },
+			verdict.Indeterminate,
+			inDoubt,
+		},
+		{
+			"a platform seals for an authority that is not listed",
+			func(w *world) { w.paper(unenrolled, ofdtest.Holder{}) },
+			verdict.Indeterminate,
+			notEnrolled,
+		},
+		{
+			"a platform seals for one that has listed other keys",
+			func(w *world) { w.paper(harbour, ofdtest.Holder{}) },
+			verdict.Indeterminate,
+			inDoubt,
+		},
 		{"a stolen platform key seals for one that is not listed", func(w *world) {
 			w.paper(unenrolled, ofdtest.Holder{})
 			stolen(w.police())
@@ -238,26 +312,71 @@ var keyRows = func() []row {
 			withdraw(w.police(), issued-day)
 		},
 			verdict.Indeterminate, notEnrolled},
-		{"another province reports the key as stolen", func(w *world) { stolen(w.inZhejiang(keys().police)) }, verdict.Indeterminate, codes{verdict.KeyInDoubt}},
+		{
+			"another province reports the key as stolen",
+			func(w *world) { stolen(w.inZhejiang(keys().police)) },
+			verdict.Indeterminate,
+			codes{verdict.KeyInDoubt},
+		},
 
-		{"a shared key, no statement", sharedPDF(library, nil), verdict.Indeterminate, codes{verdict.FileStatusNotStated, verdict.SeveralIssuers}},
+		{
+			"a shared key, no statement",
+			sharedPDF(library, nil),
+			verdict.Indeterminate,
+			codes{verdict.FileStatusNotStated, verdict.SeveralIssuers},
+		},
 		{"a shared key, affirmed by one", sharedPDF(library, said{library: affirmed}), verdict.Valid, nil},
-		{"a shared key, revoked by one", sharedPDF(library, said{library: revoked}), verdict.Invalid, codes{verdict.CredentialRevoked}},
-		{"a shared key, affirmed by one and revoked by the other", sharedPDF(library, said{library: affirmed, police: revoked}), verdict.Indeterminate, disagree},
-		{"the same, and the other has lost the format", sharedPDF(library, said{library: affirmed, police: revoked}, func(w *world) {
-			w.police().Formats = []string{"HT1"}
-		}), verdict.Indeterminate, disagree},
+		{
+			"a shared key, revoked by one",
+			sharedPDF(library, said{library: revoked}),
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked},
+		},
+		{
+			"a shared key, affirmed by one and revoked by the other",
+			sharedPDF(library, said{library: affirmed, police: revoked}),
+			verdict.Indeterminate,
+			disagree,
+		},
+		{
+			"the same, and the other has lost the format",
+			sharedPDF(library, said{library: affirmed, police: revoked}, func(w *world) {
+				w.police().Formats = []string{"HT1"}
+			}),
+			verdict.Indeterminate,
+			disagree,
+		},
 		{"a shared key, affirmed in one province", sharedPDF(harbour, said{harbour: affirmed}), verdict.Valid, nil},
-		{"the same, revoked in the other", sharedPDF(harbour, said{harbour: affirmed, police: revoked}), verdict.Indeterminate, disagree},
-		{"the same, stolen in the other", sharedPDF(harbour, said{harbour: affirmed}, func(w *world) { stolen(w.police()) }), verdict.Indeterminate, codes{verdict.KeyInDoubt}},
+		{
+			"the same, revoked in the other",
+			sharedPDF(harbour, said{harbour: affirmed, police: revoked}),
+			verdict.Indeterminate,
+			disagree,
+		},
+		{
+			"the same, stolen in the other",
+			sharedPDF(harbour, said{harbour: affirmed}, func(w *world) { stolen(w.police()) }),
+			verdict.Indeterminate,
+			codes{verdict.KeyInDoubt},
+		},
 		{"a vendor's certificate", underVendor, verdict.Valid, nil},
-		{"a vendor's certificate, revoked", steps(underVendor, revokeFile), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		{
+			"a vendor's certificate, revoked",
+			steps(underVendor, revokeFile),
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked},
+		},
 		{"the same, and the vendor's province affirms it", steps(underVendor, revokeFile, func(w *world) {
 			w.alsoInZhejiang(ofdtest.Holder{Certificate: w.c.Signer})
 			affirms(harbour, rangeOf(w.file))(w)
 		}), verdict.Indeterminate, disagree},
 
-		{"a CRL that nobody fetches", func(w *world) { w.carry(namingCRL()) }, verdict.Valid, codes{verdict.CRLNotChecked}},
+		{
+			"a CRL that nobody fetches",
+			func(w *world) { w.carry(namingCRL()) },
+			verdict.Valid,
+			codes{verdict.CRLNotChecked},
+		},
 		{"the same, and the CA's complete CRL has arrived", func(w *world) {
 			w.carry(namingCRL())
 			w.crl(keys().ca, now)
@@ -277,8 +396,20 @@ var keyRows = func() []row {
 		sealRow("sealed within that error of the seal's end", verdict.Indeterminate, unclear, func(w *world) {
 			w.sealed(func(x *sealing) { x.seal.Until = issued - zone })
 		}),
-		sealRow("within that error of the certificate's end", verdict.Indeterminate, unclear, sealedPlainly, policeUntil(issued-zone)),
-		sealRow("further beyond the certificate's end", verdict.Invalid, codes{verdict.CertificateNotInForce}, sealedPlainly, policeUntil(issued-zone-1)),
+		sealRow(
+			"within that error of the certificate's end",
+			verdict.Indeterminate,
+			unclear,
+			sealedPlainly,
+			policeUntil(issued-zone),
+		),
+		sealRow(
+			"further beyond the certificate's end",
+			verdict.Invalid,
+			codes{verdict.CertificateNotInForce},
+			sealedPlainly,
+			policeUntil(issued-zone-1),
+		),
 	}
 }()
 
@@ -288,11 +419,16 @@ func TestCarriedCACastsNoDoubt(t *testing.T) {
 	withSM3 := []byte("\x2a\x81\x1c\xcf\x55\x01\x83\x75")
 	withSHA1 := []byte("\x2a\x81\x1c\xcf\x55\x01\x83\x76")
 	listed := certify("a stranger", k.leafKey, k.ca, k.caKey, func(t *certs.Template) { t.OrganizationCode = "" }).Raw
-	foreign := certify("a stranger", k.leafKey, k.foreignCA, k.foreignCAKey, func(t *certs.Template) { t.OrganizationCode = "" }).Raw
+	foreign := certify("a stranger", k.leafKey, k.foreignCA, k.foreignCAKey, func(t *certs.Template) {
+		t.OrganizationCode = ""
+	}).Raw
 	for name, chain := range map[string][][]byte{
 		"its own CA, not checked":  {bytes.ReplaceAll(foreign, withSM3, withSHA1), k.foreignCA.Raw},
 		"a listed CA, not checked": {bytes.ReplaceAll(listed, withSM3, withSHA1)},
-		"its own CA, broken":       {bytes.Replace(foreign, []byte("a stranger"), []byte("a strangr "), 1), k.foreignCA.Raw},
+		"its own CA, broken": {
+			bytes.Replace(foreign, []byte("a stranger"), []byte("a strangr "), 1),
+			k.foreignCA.Raw,
+		},
 	} {
 		w := newWorld(t)
 		w.codeOfNewKey("440000", stranger)
@@ -308,8 +444,20 @@ func TestCopyOfAPlatformsPaperIsNoForgery(t *testing.T) {
 	c := &copying{world: newWorld(t)}
 	c.sealed(plain)
 	c.police().Authority = library
-	seal := ofdtest.Seal{Version: 4, Created: grant, From: grant, Until: end, Signers: [][]byte{k.leaf}, Maker: ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey}}
-	by := copies.Sealer{Key: k.leafKey, Certificate: k.leaf, Seal: seal.Make(t), Originals: []*certs.Certificate{holderOf(k.police)}}
+	seal := ofdtest.Seal{
+		Version: 4,
+		Created: grant,
+		From:    grant,
+		Until:   end,
+		Signers: [][]byte{k.leaf},
+		Maker:   ofdtest.Holder{Certificate: holderOf(k.second), Key: k.secondKey},
+	}
+	by := copies.Sealer{
+		Key:         k.leafKey,
+		Certificate: k.leaf,
+		Seal:        seal.Make(t),
+		Originals:   []*certs.Certificate{holderOf(k.police)},
+	}
 	v := c.verify(must(copies.Make(c.file, copies.Order{Cause: "入学", Now: now}, by)))
 	if v.Result != verdict.Indeterminate || !v.Has(verdict.IssuerNotEnrolled) {
 		t.Errorf("verdict = %s %v, want issuer-not-enrolled, like its original", v.Result, findingsOf(v))
@@ -319,17 +467,34 @@ func TestCopyOfAPlatformsPaperIsNoForgery(t *testing.T) {
 func TestCopyIsNoBetterThanEitherSeal(t *testing.T) {
 	k := keys()
 	maker := ofdtest.Holder{Certificate: holderOf(recertified(k.subCAKey, "")), Key: k.subCAKey}
-	seal := ofdtest.Seal{Version: 4, ID: "31010100000002", Maker: maker, Signers: [][]byte{k.police}, Created: grant, From: grant, Until: end}.Make(t)
+	seal := ofdtest.Seal{
+		Version: 4,
+		ID:      "31010100000002",
+		Maker:   maker,
+		Signers: [][]byte{k.police},
+		Created: grant,
+		From:    grant,
+		Until:   end,
+	}.Make(t)
 	for name, row := range map[string]struct {
 		change change
 		want   verdict.Result
 	}{
-		"both are good":                      {func(*world) {}, verdict.Valid},
-		"the original's maker is revoked":    {func(w *world) { w.aboutMaker(statuslog.StatusRevoked, grant-day) }, verdict.Invalid},
-		"the copy's maker is revoked":        {func(w *world) { w.say(shanghai, statuslog.CRLAuthority, 0, revokedLongAgo(maker.Certificate.Raw)) }, verdict.Invalid},
+		"both are good": {func(*world) {}, verdict.Valid},
+		"the original's maker is revoked": {
+			func(w *world) { w.aboutMaker(statuslog.StatusRevoked, grant-day) },
+			verdict.Invalid,
+		},
+		"the copy's maker is revoked": {
+			func(w *world) { w.say(shanghai, statuslog.CRLAuthority, 0, revokedLongAgo(maker.Certificate.Raw)) },
+			verdict.Invalid,
+		},
 		"the original's maker is not listed": {func(w *world) { drop(w, "second") }, verdict.Indeterminate},
 		"a time stamp":                       {stampedAt(issued+2*day, plainStamp), verdict.Valid},
-		"a time stamp after the seal's end":  {steps(stampedAt(issued+2*day, plainStamp), sealIs(sealEnded, issued+day)), verdict.Invalid},
+		"a time stamp after the seal's end": {
+			steps(stampedAt(issued+2*day, plainStamp), sealIs(sealEnded, issued+day)),
+			verdict.Invalid,
+		},
 	} {
 		c := &copying{world: newWorld(t)}
 		c.sealed(plain)

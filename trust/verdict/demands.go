@@ -74,7 +74,9 @@ func signedHolders(face []credential.Claim) []query.Holder {
 	}
 	personName, _ := credential.ValueIn(face, fields.PersonName)
 	personNumber, _ := credential.ValueIn(face, fields.PersonNumber)
-	if name+number == "" || names.Compare(name, personName) == query.Same || names.CompareNumbers(number, personNumber) == query.Same {
+	if name+number == "" ||
+		names.Compare(name, personName) == query.Same ||
+		names.CompareNumbers(number, personNumber) == query.Same {
 		name = cmp.Or(name, personName)
 		number = cmp.Or(number, personNumber)
 	}

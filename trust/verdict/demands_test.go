@@ -51,7 +51,18 @@ var demandRows = func() []row {
 	file := fileWithFace("持证主体", "张三,李四", "持证主体代码", own+","+other)
 	affirmed := shownPDF(statuslog.StatusValid, asIssued)
 	return []row{
-		{"all are met", demanding(request{HolderName: "张 三", HolderNumber: own, NumberType: "111", Type: residence, Province: string(shanghai)}, person), good, nil},
+		{
+			"all are met",
+			demanding(request{
+				HolderName:   "张 三",
+				HolderNumber: own,
+				NumberType:   "111",
+				Type:         residence,
+				Province:     string(shanghai),
+			}, person),
+			good,
+			nil,
+		},
 		{"another name", demanding(request{HolderName: "李四"}, person), open, codes{unmet}},
 		{"a namesake", demanding(request{HolderName: "张三", HolderNumber: other}, person), open, codes{unmet}},
 		{"another type", demanding(request{Type: anotherType}), open, codes{unmet}},
@@ -60,15 +71,45 @@ var demandRows = func() []row {
 		{"the code has no number", demanding(request{HolderName: "张三", HolderNumber: own}), open, codes{unsure}},
 		{"the code has no face", demanding(request{HolderName: "张三"}, codeWithFace()), open, codes{unsure}},
 		{"a masked name", demanding(request{HolderName: "张*"}, codeWithFace("姓名", "张*")), open, codes{unsure}},
-		{"two names", demanding(request{HolderName: "张三"}, codeWithFace("持证主体", "张三", "CZZT", "李四", "姓名", "张三")), open, codes{unsure}},
+		{
+			"two names",
+			demanding(request{HolderName: "张三"}, codeWithFace("持证主体", "张三", "CZZT", "李四", "姓名", "张三")),
+			open,
+			codes{unsure},
+		},
 		{"a company", demanding(request{HolderName: "示例公司"}, company), good, nil},
 		{"its representative's name", demanding(request{HolderName: "张三"}, company), open, codes{unmet}},
 		{"its representative's number", demanding(request{HolderNumber: own}, company), open, codes{unsure}},
-		{"a person's number beside the holder", demanding(request{HolderNumber: own}, codeWithFace("持证主体", "张三", "姓名", "张三", "身份证号", own)), good, nil},
-		{"a file's co-owner", demanding(request{HolderName: "李四", HolderNumber: other, Type: residence}, file), good, codes{verdict.StatusNotPublished}},
-		{"another's file of another type", demanding(request{HolderName: "王五", Type: anotherType}, file), open, codes{unmet, unmet, verdict.StatusNotPublished}},
+		{
+			"a person's number beside the holder",
+			demanding(request{HolderNumber: own}, codeWithFace("持证主体", "张三", "姓名", "张三", "身份证号", own)),
+			good,
+			nil,
+		},
+		{
+			"a file's co-owner",
+			demanding(request{HolderName: "李四", HolderNumber: other, Type: residence}, file),
+			good,
+			codes{verdict.StatusNotPublished},
+		},
+		{
+			"another's file of another type",
+			demanding(request{HolderName: "王五", Type: anotherType}, file),
+			open,
+			codes{unmet, unmet, verdict.StatusNotPublished},
+		},
 		{"a bare file", demanding(request{HolderName: "张三", Type: residence}, affirmed), open, codes{unsure, unsure}},
-		{"a revoked licence", demanding(request{HolderName: "李四"}, func(w *world) { w.state(statuslog.StatusRevoked, issued) }), verdict.Invalid, codes{verdict.CredentialRevoked, unmet}},
-		{"a forgery", demanding(request{HolderName: "张三"}, func(w *world) { w.c.Signature[0] ^= 1 }), verdict.Invalid, codes{verdict.SignatureInvalid}},
+		{
+			"a revoked licence",
+			demanding(request{HolderName: "李四"}, func(w *world) { w.state(statuslog.StatusRevoked, issued) }),
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked, unmet},
+		},
+		{
+			"a forgery",
+			demanding(request{HolderName: "张三"}, func(w *world) { w.c.Signature[0] ^= 1 }),
+			verdict.Invalid,
+			codes{verdict.SignatureInvalid},
+		},
 	}
 }()

@@ -16,22 +16,27 @@ import (
 // besideContent lists the findings of step 6 that leave no doubt about what the issuer signed. Any other finding that does not pass
 // withholds the content, so a new finding withholds it until it is added here.
 var besideContent = []Finding{
-	PresentationUnbounded, SealMakerLapse, SealMakerRevoked, SealNotInForce, SealOfOthers, SealUndecided, OtherSignatureRevoked, OtherSignatureOpen,
+	PresentationUnbounded, SealMakerLapse, SealMakerRevoked, SealNotInForce, SealOfOthers, SealUndecided,
+	OtherSignatureRevoked, OtherSignatureOpen,
 }
 
 // signerInDoubt lists the findings by which somebody other than the named issuer may have signed, such as the thief of its key. The
 // signature verifies, but the content may be a forgery.
 var signerInDoubt = []Finding{
-	CertificateMayNotSign, RoleNotGranted, AuthorityMismatch, IssuerRuledOut, AnchorWithdrawn, KeyCompromised, KeyCompromisedUnproven,
-	KeyInDoubt, CertificateRevoked, CertificateRevokedUnproven, SealLost, SealLostUnproven,
+	CertificateMayNotSign, RoleNotGranted, AuthorityMismatch, IssuerRuledOut, AnchorWithdrawn, KeyCompromised,
+	KeyCompromisedUnproven, KeyInDoubt, CertificateRevoked, CertificateRevokedUnproven, SealLost,
+	SealLostUnproven,
 }
 
 // intact reports whether a listed issuer's signature verified over all that the credential shows. The licence's dates and status do not
 // matter: a clerk may need to see which one was revoked. Nor do bytes after the signed revision of a PDF, which are never shown.
 func (v *Verdict) intact() bool {
-	return v.Issuer != nil && v.Outcome(StepSignature) == Passed && !slices.ContainsFunc(v.Reasons, func(r Reason) bool {
-		return slices.Contains(signerInDoubt, r.Finding) || (r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Finding))
-	})
+	return v.Issuer != nil &&
+		v.Outcome(StepSignature) == Passed &&
+		!slices.ContainsFunc(v.Reasons, func(r Reason) bool {
+			return slices.Contains(signerInDoubt, r.Finding) ||
+				(r.Step == StepFormat && r.Outcome != Passed && !slices.Contains(besideContent, r.Finding))
+		})
 }
 
 // disclose adds the personal data that a concluded verdict may carry. No other function adds any.
@@ -43,7 +48,8 @@ func (v *Verdict) disclose(view *registry.View, c *credential.Credential, in Inp
 	id := licenceIdentifier(c)
 	d.Intact = true
 	d.Identified = id != ""
-	if v.Result != Invalid && v.Outcome(StepGrant) == Passed && !view.Closed(v.Issuer.Province, c.Type) { // offline, the status of a genuine licence is often unknown
+	// offline, the status of a genuine licence is often unknown
+	if v.Result != Invalid && v.Outcome(StepGrant) == Passed && !view.Closed(v.Issuer.Province, c.Type) {
 		d.Counter = claimsNamed(c.Face, view.Provinces[v.Issuer.Province].List.WithoutAnchors().CounterFieldsOf(c.Type))
 	}
 	if !in.Disclose || (in.CauseOnly && len(c.CopyCauses) == 0) {

@@ -39,12 +39,22 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 	}{
 		{"genuine", plain, nil, true},
 		{"expired", plain, func(w *world) { w.q.ValidAt = end }, true},
-		{"the seal's maker is not listed", plain, func(w *world) { w.anchor(shanghai, "second").Roles = []list.Role{list.RoleIssuer} }, true},
+		{
+			"the seal's maker is not listed",
+			plain,
+			func(w *world) { w.anchor(shanghai, "second").Roles = []list.Role{list.RoleIssuer} },
+			true,
+		},
 		{"the page is altered", replace(ofdbuild.PageFile, longer), nil, false},
 		{"the metadata is altered", replace("OFD.xml", longer), nil, false},
 		{"an unsigned page is added", replace("Doc_0/Pages/Page_1/Content.xml", longer), nil, false},
 		{"the signer is not listed", func(x *sealing) { x.by = ofdtest.NewAuthority(t, police).Signer }, nil, false},
-		{"the signer is listed, but as no issuer", func(x *sealing) { x.by = ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey} }, nil, false},
+		{
+			"the signer is listed, but as no issuer",
+			func(x *sealing) { x.by = ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey} },
+			nil,
+			false,
+		},
 		{"not asked for", plain, func(w *world) { w.q.Disclose = false }, false},
 		{"only the cause of a copy is asked for", plain, func(w *world) { w.q.CauseOnly = true }, false},
 	} {
@@ -59,12 +69,19 @@ func TestOnlyIntactFilesAreDisclosed(t *testing.T) {
 		}
 		v := w.judge()
 		shown := disclosure.Show(v, 1, 0)
-		got := []bool{bytes.Contains(must(strictjson.Marshal(shown)), []byte(name)), v.Disclosed(), len(shown.Pages) > 0, disclosure.RecordOf(v) != nil}
+		got := []bool{
+			bytes.Contains(must(strictjson.Marshal(shown)), []byte(name)),
+			v.Disclosed(),
+			len(shown.Pages) > 0,
+			disclosure.RecordOf(v) != nil,
+		}
 		if slices.Contains(got, !r.want) {
 			t.Errorf("%s (%v): name, mark, pages and record = %v, want all %v", r.name, v.Reasons, got, r.want)
 		}
 		v.Withhold()
-		if v.Disclosed() || bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1, 0))), []byte(name)) || v.Document() != nil {
+		if v.Disclosed() ||
+			bytes.Contains(must(strictjson.Marshal(disclosure.Show(v, 1, 0))), []byte(name)) ||
+			v.Document() != nil {
 			t.Errorf("%s: Withhold leaves a disclosure", r.name)
 		}
 	}
@@ -110,7 +127,8 @@ func TestAPageThatIsNotDrawnIsSaid(t *testing.T) {
 		}
 		s := disclosure.Show(v, r.page, 0).Pages[0]
 		if s.SVG != "" || len(s.Omitted) != 1 || s.Omitted[0].Code != r.want || v.Result != verdict.Valid {
-			t.Errorf("Show(page %d) omits %v of a verdict that is %s, want %s and valid", r.page, s.Omitted, v.Result, r.want)
+			t.Errorf("Show(page %d) omits %v of a verdict that is %s, want %s and valid",
+				r.page, s.Omitted, v.Result, r.want)
 		}
 	}
 }
@@ -175,7 +193,8 @@ func TestOnlyTheSignedRevisionOfAPDFIsShown(t *testing.T) {
 		w.q.Disclose = true
 		s := append(disclosure.Show(w.judge(), 1, 0).Pages, disclosure.ShownPage{})[0]
 		if !bytes.Equal(s.PDF, r.want) || s.PDFBytes != len(r.want) || len(s.Omitted) != r.omitted {
-			t.Errorf("%s: %d bytes and the omissions %v, want %d bytes and %d", r.name, len(s.PDF), s.Omitted, len(r.want), r.omitted)
+			t.Errorf("%s: %d bytes and the omissions %v, want %d bytes and %d",
+				r.name, len(s.PDF), s.Omitted, len(r.want), r.omitted)
 		}
 	}
 }
@@ -223,7 +242,11 @@ func TestCounterFields(t *testing.T) {
 		}, "[]"},
 	} {
 		w := newWorld(t)
-		w.c.Face = append(w.c.Face, credential.Claim{Name: "准驾车型", Value: class}, credential.Claim{Name: "ZJCX", Value: "A2"})
+		w.c.Face = append(
+			w.c.Face,
+			credential.Claim{Name: "准驾车型", Value: class},
+			credential.Claim{Name: "ZJCX", Value: "A2"},
+		)
 		r.change(w)
 		v := w.judge()
 		if got := fmt.Sprint(v.Credential.Counter); got != r.want || v.Credential.Face != nil || v.Disclosed() {

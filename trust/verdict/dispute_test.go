@@ -9,7 +9,12 @@ import (
 )
 
 func TestDisputeChangesOnlyItsField(t *testing.T) {
-	for _, status := range []statuslog.Status{0, statuslog.StatusValid, statuslog.StatusSuspended, statuslog.StatusRevoked} {
+	for _, status := range []statuslog.Status{
+		0,
+		statuslog.StatusValid,
+		statuslog.StatusSuspended,
+		statuslog.StatusRevoked,
+	} {
 		w := newWorld(t)
 		if status != 0 {
 			w.state(status, now-9)

@@ -57,7 +57,8 @@ func codeTables(pick func(zh, en string) string) string {
 	for _, r := range slices.CompactFunc(verdict.Table(), func(a, b verdict.Reason) bool { return a.Code == b.Code }) {
 		if r.Outcome != outcome {
 			outcome = r.Outcome
-			fmt.Fprintf(&b, "\n## %s\n\n%s\n|---|---|---|\n", titles[outcome], pick("| 代码 | 含义 | 怎么办 |", "| code | meaning | what to do |"))
+			fmt.Fprintf(&b, "\n## %s\n\n%s\n|---|---|---|\n",
+				titles[outcome], pick("| 代码 | 含义 | 怎么办 |", "| code | meaning | what to do |"))
 		}
 		zh, en, _ := verdict.Message(r.Code)
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", r.Code, pick(zh, en), pick(r.Advice.ZH, r.Advice.EN))

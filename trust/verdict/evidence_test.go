@@ -17,21 +17,35 @@ type proof struct {
 // evidence lists the findings that make a credential invalid, by what proves it. A gap in a list or a lapse of the issuer proves nothing, so
 // its outcome must be Unknown. Only the first three kinds may suspect a forgery.
 var evidence = []proof{
-	{"a broken signature", true, "signature-invalid algorithm-mismatch seal-invalid time-stamp-invalid other-signature-bad"},
+	{
+		"a broken signature",
+		true,
+		"signature-invalid algorithm-mismatch seal-invalid time-stamp-invalid other-signature-bad",
+	},
 	{"altered content", true, "content-altered seal-file-differs"},
 	{"an impersonation", true, "issuer-impersonated authority-mismatch"},
-	{"a revocation", false, `anchor-withdrawn key-compromised province-withdrawn certificate-revoked certificate-suspended seal-maker-revoked
+	{
+		"a revocation",
+		false,
+		`anchor-withdrawn key-compromised province-withdrawn certificate-revoked certificate-suspended seal-maker-revoked
 		other-signature-revoked seal-lost seal-ended seal-suspended credential-suspended credential-rescinded credential-cancelled
-		credential-lapsed credential-revoked credential-superseded credential-transferred credential-not-active`},
+		credential-lapsed credential-revoked credential-superseded credential-transferred credential-not-active`,
+	},
 	{"a province's statement", false, "issuer-ruled-out"},
-	{"a signed limit", false, `expired not-yet-valid code-ended copy-ended certificate-not-in-force seal-not-in-force seal-of-others
-		presentation-unbounded`},
+	{
+		"a signed limit",
+		false,
+		`expired not-yet-valid code-ended copy-ended certificate-not-in-force seal-not-in-force seal-of-others
+		presentation-unbounded`,
+	},
 }
 
 func TestInvalidNeedsEvidence(t *testing.T) {
 	failing := map[string]bool{}
 	for _, r := range verdict.Table() {
-		at := slices.IndexFunc(evidence, func(e proof) bool { return slices.Contains(strings.Fields(e.codes), string(r.Finding)) })
+		at := slices.IndexFunc(evidence, func(e proof) bool {
+			return slices.Contains(strings.Fields(e.codes), string(r.Finding))
+		})
 		failing[string(r.Finding)] = r.Outcome == verdict.Failed
 		if r.Outcome == verdict.Failed && at < 0 {
 			t.Errorf("%s makes a credential invalid: name its evidence in this test, or make it Unknown", r.Finding)

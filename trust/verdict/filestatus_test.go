@@ -26,7 +26,12 @@ func asFile(changes ...func(*world)) func(*world) {
 	return func(w *world) {
 		w.c.Handle = nil
 		w.c.Expires = 0
-		w.c.File = &credential.File{Ranges: []credential.Range{{Digest: firstRange, End: 1}, {Digest: lastRange, End: 2}}, Own: lastRange, Size: 2, Sealed: 2}
+		w.c.File = &credential.File{
+			Ranges: []credential.Range{{Digest: firstRange, End: 1}, {Digest: lastRange, End: 2}},
+			Own:    lastRange,
+			Size:   2,
+			Sealed: 2,
+		}
 		w.lists[shanghai].SubjectKeyDigest = fileKey.Digest()
 		w.lists[shanghai].EarlierSubjectKeys = []trust.Digest{oldFileKey.Digest()}
 		w.lists[zhejiang].SubjectKeyDigest = harbourFileKey.Digest()
@@ -64,7 +69,11 @@ func affirms(by string, signedRange trust.Digest) func(*world) {
 }
 
 func affirmedUntil(end trust.Time) func(*world) {
-	return fileEvent(police, lastRange, statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid, Expires: end})
+	return fileEvent(police, lastRange, statuslog.Event{
+		Kind:    statuslog.KindAffirmation,
+		Status:  statuslog.StatusValid,
+		Expires: end,
+	})
 }
 
 func states(by string, signedRange trust.Digest, s statuslog.Status) func(*world) {
@@ -79,54 +88,166 @@ var fileStatusRows = func() []row {
 	byNeighbour := states(cityHall, lastRange, statuslog.StatusRevoked)
 	byHarbour := states(harbour, lastRange, statuslog.StatusRevoked)
 	notStated := codes{verdict.FileStatusNotStated}
-	linked := fileEvent(police, lastRange, statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid, Licence: new(credentialSubject())})
+	linked := fileEvent(police, lastRange, statuslog.Event{
+		Kind:    statuslog.KindAffirmation,
+		Status:  statuslog.StatusValid,
+		Licence: new(credentialSubject()),
+	})
 	ofLicence := func(by string, s statuslog.Status) func(*world) {
 		return fileEvent(by, lastRange, statuslog.Event{Subject: credentialSubject(), Status: s})
 	}
 	return []row{
 		{"no statement", asFile(), verdict.Indeterminate, notStated},
-		{"no statement and no coverage", asFile(func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }), verdict.Indeterminate, notStated},
+		{
+			"no statement and no coverage",
+			asFile(func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }),
+			verdict.Indeterminate,
+			notStated,
+		},
 		{"affirmed", asFile(affirmed), verdict.Valid, nil},
 		{"only the first revision is affirmed", asFile(affirms(police, firstRange)), verdict.Indeterminate, notStated},
-		{"affirmed by others", asFile(affirms(cityHall, lastRange), affirms(harbour, lastRange)), verdict.Indeterminate, notStated},
-		{"affirmed after the requested time", asFile(affirms(cityHall, lastRange), affirmed, func(w *world) { w.q.ValidAt = issued }), verdict.Indeterminate, notStated},
+		{
+			"affirmed by others",
+			asFile(affirms(cityHall, lastRange), affirms(harbour, lastRange)),
+			verdict.Indeterminate,
+			notStated,
+		},
+		{
+			"affirmed after the requested time",
+			asFile(affirms(cityHall, lastRange), affirmed, func(w *world) { w.q.ValidAt = issued }),
+			verdict.Indeterminate,
+			notStated,
+		},
 		{"affirmed until yesterday", asFile(affirmedUntil(now - day)), verdict.Invalid, codes{verdict.Expired}},
 		{"affirmed again without an end", asFile(affirmedUntil(now-day), affirmed), verdict.Valid, nil},
 		{"revoked", asFile(affirmed, revoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
 		{"revoked and never affirmed", asFile(revoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
-		{"the first revision is revoked", asFile(states(police, firstRange, statuslog.StatusRevoked), affirmed), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		{
+			"the first revision is revoked",
+			asFile(states(police, firstRange, statuslog.StatusRevoked), affirmed),
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked},
+		},
 		{"revoked under the earlier key", asFile(affirmed, fileEvent(police, lastRange, statuslog.Event{
 			Kind:    statuslog.KindFile,
 			Status:  statuslog.StatusRevoked,
 			Subject: oldFileKey.File(lastRange),
 		})), verdict.Invalid, codes{verdict.CredentialRevoked}},
-		{"an affirmation lifts nothing", asFile(suspended, affirmed), verdict.Invalid, codes{verdict.CredentialSuspended}},
+		{
+			"an affirmation lifts nothing",
+			asFile(suspended, affirmed),
+			verdict.Invalid,
+			codes{verdict.CredentialSuspended},
+		},
 		{"reinstated", asFile(affirmed, suspended, lifted), verdict.Valid, nil},
 		{"a reinstatement affirms nothing", asFile(suspended, lifted), verdict.Indeterminate, notStated},
 		{"strangers revoke an affirmed file", asFile(affirmed, byNeighbour, byHarbour), verdict.Valid, nil},
 		{"a neighbour's revoked range", asFile(byNeighbour), verdict.Indeterminate, notStated},
 		{"a stranger revokes it before its issuer affirms it", asFile(byHarbour, affirmed), verdict.Valid, nil},
-		{"a stranger affirms it first and revokes it later", asFile(affirms(harbour, lastRange), affirmed, byHarbour), verdict.Valid, nil},
-		{"a stranger has revoked its first revision", asFile(states(harbour, firstRange, statuslog.StatusRevoked), affirmed), verdict.Valid, nil},
+		{
+			"a stranger affirms it first and revokes it later",
+			asFile(affirms(harbour, lastRange), affirmed, byHarbour),
+			verdict.Valid,
+			nil,
+		},
+		{
+			"a stranger has revoked its first revision",
+			asFile(states(harbour, firstRange, statuslog.StatusRevoked), affirmed),
+			verdict.Valid,
+			nil,
+		},
 		{"its licence has no event", asFile(linked), verdict.Valid, nil},
-		{"its licence is revoked", asFile(linked, ofLicence(police, statuslog.StatusRevoked)), verdict.Invalid, codes{verdict.CredentialRevoked}},
-		{"its licence is revoked by a neighbour", asFile(linked, ofLicence(cityHall, statuslog.StatusRevoked)), verdict.Valid, nil},
-		{"affirmed again without its suspended licence", asFile(linked, ofLicence(police, statuslog.StatusSuspended), affirmed), verdict.Invalid, codes{verdict.CredentialSuspended}},
-		{"its licence is reinstated", asFile(linked, ofLicence(police, statuslog.StatusSuspended), ofLicence(police, statuslog.StatusValid)), verdict.Valid, nil},
-		{"reinstating its licence does not lift its own suspension", asFile(linked, suspended, ofLicence(police, statuslog.StatusValid)), verdict.Invalid, codes{verdict.CredentialSuspended}},
-		{"its licence was suspended before the link was stated", asFile(affirmed, ofLicence(police, statuslog.StatusSuspended), linked, func(w *world) { w.q.ValidAt = issued + 1 }),
-			verdict.Invalid, codes{verdict.CredentialSuspended}},
-		{"its licence has ended", asFile(linked, fileEvent(police, lastRange, statuslog.Event{Subject: credentialSubject(), Status: statuslog.StatusValid, Expires: now - day})),
-			verdict.Invalid, codes{verdict.Expired}},
-		{"its licence cannot be read", asFile(linked, func(w *world) { w.breakLog(shanghai, statuslog.KindCredential, credentialSubject()) }), verdict.Indeterminate, codes{verdict.StatusUnavailable}},
-		{"a stranger has lifted its suspension", asFile(states(harbour, lastRange, statuslog.StatusSuspended), states(harbour, lastRange, statuslog.StatusValid), affirmed), verdict.Valid, nil},
-		{"a revoked range with a broken signature", asFile(revoked, func(w *world) { w.c.Signature[9]++ }), verdict.Invalid, codes{verdict.SignatureInvalid}},
-		{"one subject key is missing", asFile(affirmed, func(w *world) { w.q.SubjectKeys = heldKeys{fileKey} }), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
+		{
+			"its licence is revoked",
+			asFile(linked, ofLicence(police, statuslog.StatusRevoked)),
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked},
+		},
+		{
+			"its licence is revoked by a neighbour",
+			asFile(linked, ofLicence(cityHall, statuslog.StatusRevoked)),
+			verdict.Valid,
+			nil,
+		},
+		{
+			"affirmed again without its suspended licence",
+			asFile(linked, ofLicence(police, statuslog.StatusSuspended), affirmed),
+			verdict.Invalid,
+			codes{verdict.CredentialSuspended},
+		},
+		{
+			"its licence is reinstated",
+			asFile(linked, ofLicence(police, statuslog.StatusSuspended), ofLicence(police, statuslog.StatusValid)),
+			verdict.Valid,
+			nil,
+		},
+		{
+			"reinstating its licence does not lift its own suspension",
+			asFile(linked, suspended, ofLicence(police, statuslog.StatusValid)),
+			verdict.Invalid,
+			codes{verdict.CredentialSuspended},
+		},
+		{
+			"its licence was suspended before the link was stated",
+			asFile(affirmed, ofLicence(police, statuslog.StatusSuspended), linked, func(w *world) {
+				w.q.ValidAt = issued + 1
+			}),
+			verdict.Invalid,
+			codes{verdict.CredentialSuspended},
+		},
+		{
+			"its licence has ended",
+			asFile(linked, fileEvent(police, lastRange, statuslog.Event{
+				Subject: credentialSubject(),
+				Status:  statuslog.StatusValid,
+				Expires: now - day,
+			})),
+			verdict.Invalid,
+			codes{verdict.Expired},
+		},
+		{
+			"its licence cannot be read",
+			asFile(linked, func(w *world) { w.breakLog(shanghai, statuslog.KindCredential, credentialSubject()) }),
+			verdict.Indeterminate,
+			codes{verdict.StatusUnavailable},
+		},
+		{
+			"a stranger has lifted its suspension",
+			asFile(
+				states(harbour, lastRange, statuslog.StatusSuspended),
+				states(harbour, lastRange, statuslog.StatusValid),
+				affirmed,
+			),
+			verdict.Valid,
+			nil,
+		},
+		{
+			"a revoked range with a broken signature",
+			asFile(revoked, func(w *world) { w.c.Signature[9]++ }),
+			verdict.Invalid,
+			codes{verdict.SignatureInvalid},
+		},
+		{
+			"one subject key is missing",
+			asFile(affirmed, func(w *world) { w.q.SubjectKeys = heldKeys{fileKey} }),
+			verdict.Indeterminate,
+			codes{verdict.SubjectKeyMissing},
+		},
 		{"offline", asFile(affirmed, func(w *world) {
 			w.q.SubjectKeys = nil
 			w.q.Offline = true
 		}), verdict.Indeterminate, codes{verdict.NotKnownOffline}},
-		{"a range cannot be read", asFile(affirmed, func(w *world) { w.breakLog(shanghai, statuslog.KindFile, fileKey.File(firstRange)) }), verdict.Indeterminate, codes{verdict.StatusUnavailable}},
-		{"the authority is overdue", asFile(affirmed, func(w *world) { w.heartbeatAgo(61) }), verdict.Indeterminate, codes{verdict.HeartbeatOverdue}},
+		{
+			"a range cannot be read",
+			asFile(affirmed, func(w *world) { w.breakLog(shanghai, statuslog.KindFile, fileKey.File(firstRange)) }),
+			verdict.Indeterminate,
+			codes{verdict.StatusUnavailable},
+		},
+		{
+			"the authority is overdue",
+			asFile(affirmed, func(w *world) { w.heartbeatAgo(61) }),
+			verdict.Indeterminate,
+			codes{verdict.HeartbeatOverdue},
+		},
 	}
 }()

@@ -37,7 +37,12 @@ var heartbeatRows = []row{
 		w.heartbeatAgo(31)
 		w.police().StatusCoverage.Interval = 30
 	}, verdict.Indeterminate, overdue},
-	{"another authority is overdue", func(w *world) { w.anchor(shanghai, "second").StatusCoverage.Interval = 60 }, verdict.Valid, nil},
+	{
+		"another authority is overdue",
+		func(w *world) { w.anchor(shanghai, "second").StatusCoverage.Interval = 60 },
+		verdict.Valid,
+		nil,
+	},
 	{"no heartbeat yet", func(w *world) { w.setInterval(head.HeartbeatTimes{}) }, verdict.Indeterminate, notLoaded},
 	{"the head lacks heartbeats", func(w *world) { w.setInterval() }, verdict.Indeterminate, notLoaded},
 	{"the head has too many heartbeats", func(w *world) {

@@ -35,7 +35,8 @@ func (s *signerSearch) preferHome(found []signer, dropped map[trust.Province]boo
 				return nil, TooManyCandidates, "in the province of the authority " + quote(match.anchor.Authority)
 			}
 			if !listedProvince(s.view, code).Counts() {
-				return nil, TrustListUnavailable, fmt.Sprintf("province %s, the home of the authority %s", code, quote(match.anchor.Authority))
+				return nil, TrustListUnavailable, fmt.Sprintf("province %s, the home of the authority %s",
+					code, quote(match.anchor.Authority))
 			}
 		}
 	}
@@ -65,7 +66,8 @@ func (s *signerSearch) homesOf(match *signer) []trust.Province {
 // does, so the authority that the national list grants to the province replaces such a code.
 func (s *signer) owner() string {
 	code := creditCode(s.path[0])
-	if strings.HasPrefix(code, "9") && s.province.Entry.Granted(s.anchor.Authority) { // GB 32100: 9 is the register of companies
+	// GB 32100: 9 is the register of companies
+	if strings.HasPrefix(code, "9") && s.province.Entry.Granted(s.anchor.Authority) {
 		return s.anchor.Authority
 	}
 	return code

@@ -62,7 +62,11 @@ func saying(named, held []*statuslog.SubjectKey, words ...func(*world)) func(*wo
 
 func under(k *statuslog.SubjectKey, authority string, position uint64, s statuslog.Status) func(*world) {
 	return func(w *world) {
-		w.say(shanghai, authority, position, statuslog.Event{Subject: k.Subject(w.c.Identifier), Status: s, Effective: issued + trust.Time(position)})
+		w.say(shanghai, authority, position, statuslog.Event{
+			Subject:   k.Subject(w.c.Identifier),
+			Status:    s,
+			Effective: issued + trust.Time(position),
+		})
 	}
 }
 
@@ -71,7 +75,11 @@ func numbered(revokedType string) func(*world) {
 	return saying(onlyOne, onlyOne, func(w *world) {
 		w.c.Identifier = "440300202000082vm3"
 		subject := one.Subject("LOCAL:" + revokedType + ":" + police + ":440300202000082VM3")
-		w.say(shanghai, police, 3, statuslog.Event{Subject: subject, Status: statuslog.StatusRevoked, Effective: issued + 3})
+		w.say(shanghai, police, 3, statuslog.Event{
+			Subject:   subject,
+			Status:    statuslog.StatusRevoked,
+			Effective: issued + 3,
+		})
 	})
 }
 
@@ -85,11 +93,31 @@ var (
 
 var identifierRows = []row{
 	{"nothing said", identified(onlyOne, onlyOne), verdict.Valid, nil},
-	{"revoked", saying(onlyOne, onlyOne, under(one, police, 3, statuslog.StatusRevoked)), verdict.Invalid, codes{verdict.CredentialRevoked}},
-	{"revoked, by another authority", saying(onlyOne, onlyOne, under(one, cityHall, 3, statuslog.StatusRevoked)), verdict.Valid, nil},
-	{"revoked under the local number that it carries", numbered(residence), verdict.Invalid, codes{verdict.CredentialRevoked}},
+	{
+		"revoked",
+		saying(onlyOne, onlyOne, under(one, police, 3, statuslog.StatusRevoked)),
+		verdict.Invalid,
+		codes{verdict.CredentialRevoked},
+	},
+	{
+		"revoked, by another authority",
+		saying(onlyOne, onlyOne, under(one, cityHall, 3, statuslog.StatusRevoked)),
+		verdict.Valid,
+		nil,
+	},
+	{
+		"revoked under the local number that it carries",
+		numbered(residence),
+		verdict.Invalid,
+		codes{verdict.CredentialRevoked},
+	},
 	{"another type is revoked under that number", numbered("11990000000000001G002"), verdict.Valid, nil},
-	{"key not held", saying(onlyOne, nil, under(one, police, 3, statuslog.StatusRevoked)), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
+	{
+		"key not held",
+		saying(onlyOne, nil, under(one, police, 3, statuslog.StatusRevoked)),
+		verdict.Indeterminate,
+		codes{verdict.SubjectKeyMissing},
+	},
 	{"offline", func(w *world) {
 		identified(onlyOne, nil)(w)
 		w.q.Offline = true
@@ -99,15 +127,35 @@ var identifierRows = []row{
 	{"no key held and no coverage", func(w *world) {
 		identified(onlyOne, nil)(w)
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone}
-	}, verdict.Indeterminate, codes{verdict.SubjectKeyMissing, verdict.StatusNotPublished}}, // the log may have a revocation all the same
-	{"revoked under the key before", saying(both, both, under(one, police, 3, statuslog.StatusRevoked)), verdict.Invalid, codes{verdict.CredentialRevoked}},
+		// the log may have a revocation all the same
+	}, verdict.Indeterminate, codes{verdict.SubjectKeyMissing, verdict.StatusNotPublished}},
+	{
+		"revoked under the key before",
+		saying(both, both, under(one, police, 3, statuslog.StatusRevoked)),
+		verdict.Invalid,
+		codes{verdict.CredentialRevoked},
+	},
 	{"the key before not held", identified(both, onlyTwo), verdict.Indeterminate, codes{verdict.SubjectKeyMissing}},
-	{"the key before not held, revoked under the present one", saying(both, onlyTwo, under(two, police, 3, statuslog.StatusRevoked)),
-		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.SubjectKeyMissing}},
-	{"suspended under the key before, lifted under the present one", saying(both, both,
-		under(one, police, 3, statuslog.StatusSuspended), under(two, police, 4, statuslog.StatusValid)), verdict.Valid, nil},
-	{"suspended under the present key, after a word under the one before", saying(both, both,
-		under(one, police, 3, statuslog.StatusValid), under(two, police, 4, statuslog.StatusSuspended)), verdict.Invalid, codes{verdict.CredentialSuspended}},
+	{
+		"the key before not held, revoked under the present one",
+		saying(both, onlyTwo, under(two, police, 3, statuslog.StatusRevoked)),
+		verdict.Invalid,
+		codes{verdict.CredentialRevoked, verdict.SubjectKeyMissing},
+	},
+	{
+		"suspended under the key before, lifted under the present one",
+		saying(both, both,
+			under(one, police, 3, statuslog.StatusSuspended), under(two, police, 4, statuslog.StatusValid)),
+		verdict.Valid,
+		nil,
+	},
+	{
+		"suspended under the present key, after a word under the one before",
+		saying(both, both,
+			under(one, police, 3, statuslog.StatusValid), under(two, police, 4, statuslog.StatusSuspended)),
+		verdict.Invalid,
+		codes{verdict.CredentialSuspended},
+	},
 	{"a handle that is not the identifier's", func(w *world) {
 		identified(onlyOne, onlyOne)(w)
 		w.c.Handle = make([]byte, statuslog.HandleSize)
@@ -153,7 +201,11 @@ func TestCodeThatStatesAnIdentifier(t *testing.T) {
 			Face:      []credential.Claim{{Name: "zzbs", Value: id}},
 		}, keys().policeKey, nil))))
 		if test.revoked != nil {
-			w.say(shanghai, police, 3, statuslog.Event{Subject: test.revoked.Subject(id), Status: statuslog.StatusRevoked, Effective: issued})
+			w.say(shanghai, police, 3, statuslog.Event{
+				Subject:   test.revoked.Subject(id),
+				Status:    statuslog.StatusRevoked,
+				Effective: issued,
+			})
 		}
 		if v := w.judge(); v.Result != test.result || (test.reason != "" && !v.Has(test.reason)) {
 			t.Errorf("%s: verdict = %s %v, want %s %s", name, v.Result, v.Reasons, test.result, test.reason)

@@ -16,9 +16,12 @@ import (
 
 // An AuthorityData is the age of the statuses of an authority that has a heartbeat interval.
 type AuthorityData struct {
-	IntervalSeconds uint32     `json:"intervalSeconds"`     // its heartbeat interval
-	AsOf            trust.Time `json:"asOf,omitzero"`       // the log has all its changes up to then; absent before its first heartbeat
-	AgeSeconds      *int64     `json:"ageSeconds,omitzero"` // of asOf, at evaluatedAt; absent with asOf, and if the clock is in doubt
+	// its heartbeat interval
+	IntervalSeconds uint32 `json:"intervalSeconds"`
+	// the log has all its changes up to then; absent before its first heartbeat
+	AsOf trust.Time `json:"asOf,omitzero"`
+	// of asOf, at evaluatedAt; absent with asOf, and if the clock is in doubt
+	AgeSeconds *int64 `json:"ageSeconds,omitzero"`
 }
 
 // inForce decides whether a licence of province p is in force at the requested time, and reports its findings to v as steps 7 and 8. The
@@ -68,7 +71,10 @@ func (j *judgement) inForce(v *Verdict, p *registry.Province, l *licence) {
 	if names.missingKeys > 0 && j.in.Offline {
 		v.report(NotKnownOffline, "the status is found with a subject key, and those stay on the nodes")
 	} else if names.missingKeys > 0 { // whatever the coverage, the log may have a revocation under that key
-		v.report(SubjectKeyMissing, fmt.Sprintf("%d subject keys of %s are not available here", names.missingKeys, p.Code))
+		v.report(
+			SubjectKeyMissing,
+			fmt.Sprintf("%d subject keys of %s are not available here", names.missingKeys, p.Code),
+		)
 	}
 	if names.strayHandle {
 		v.report(HandleMismatch, "")
@@ -135,7 +141,10 @@ func (j *judgement) judgeHeartbeat(v *Verdict, log *registry.Log, heartbeat regi
 	case heartbeat.Latest.IsZero():
 		v.report(AuthorityNotLoaded, "")
 	case heartbeat.Overdue:
-		v.report(HeartbeatOverdue, fmt.Sprintf("last issuer heartbeat %s, heartbeat interval %d s", heartbeat.Latest, heartbeat.Interval))
+		v.report(
+			HeartbeatOverdue,
+			fmt.Sprintf("last issuer heartbeat %s, heartbeat interval %d s", heartbeat.Latest, heartbeat.Interval),
+		)
 	case !log.Covers(heartbeat, j.validAt):
 		v.report(StatusNotCovered, fmt.Sprintf("covered since %s, requested time %s", heartbeat.First, j.validAt))
 	}
@@ -150,7 +159,8 @@ func (j *judgement) judgeNames(v *Verdict, log *registry.Log, l *licence, n *lic
 		if err != nil {
 			return false, err
 		}
-		if state.Status == 0 || (state.Status == statuslog.StatusValid && statement.IsPin(state.Entry) && state.Expires.IsZero()) {
+		if state.Status == 0 ||
+			(state.Status == statuslog.StatusValid && statement.IsPin(state.Entry) && state.Expires.IsZero()) {
 			continue
 		}
 		if i == 0 || state.Status != statuslog.StatusValid {
@@ -230,9 +240,11 @@ func (j *judgement) judgeState(v *Verdict, log *registry.Log, l *licence, n *lic
 		}
 		v.once(StatusInDoubt, fmt.Sprintf("%s since %s", taken, state.Since))
 		return
-	case code == CredentialSuspended && (j.pastGrace(log.Province) || j.overduePastGrace(log.Province, log.Heartbeat(l.authority))):
+	case code == CredentialSuspended &&
+		(j.pastGrace(log.Province) || j.overduePastGrace(log.Province, log.Heartbeat(l.authority))):
 		code = CredentialSuspendedPastGrace
-	case code == CredentialTransferred && !j.transferConfirmed(log.Province.Code, append(slices.Clip(n.own), state.Entry.Subject), state.Successor):
+	case code == CredentialTransferred &&
+		!j.transferConfirmed(log.Province.Code, append(slices.Clip(n.own), state.Entry.Subject), state.Successor):
 		code = TransferPending
 	case code == CredentialTransferred || code == CredentialSuperseded:
 		v.Successor = cmp.Or(v.Successor, successor(state.Successor))

@@ -62,7 +62,11 @@ var nameRows = func() []row {
 	revoked := statedUnder(local, statuslog.StatusRevoked, 0)
 	suspended := statedUnder(local, statuslog.StatusSuspended, 0)
 	copied := func(s statuslog.Status) func(*world) {
-		return fileEvent(police, trust.Digest{}, statuslog.Event{Subject: one.Subject(local), Status: s, SourceCode: "sync:" + statement.SourceCode(1)})
+		return fileEvent(police, trust.Digest{}, statuslog.Event{
+			Subject:    one.Subject(local),
+			Status:     s,
+			SourceCode: "sync:" + statement.SourceCode(1),
+		})
 	}
 	pinned := func(w *world) {
 		w.say(shanghai, police, 0, *statement.Pin(one.Subject(licenceID), statuslog.State{}, nil))
@@ -73,25 +77,95 @@ var nameRows = func() []row {
 	}
 	return []row{
 		{"a file with both names", file, verdict.Valid, nil},
-		{"a file that is revoked under its number", inOrder(file, revoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
-		{"a code that is revoked under its number", inOrder(code, revoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
-		{"a code with a random handle that is revoked under its number", inOrder(codeShowing("证照编号", "L0001"), revoked), verdict.Invalid, codes{verdict.CredentialRevoked}},
-		{"that code offline", inOrder(codeShowing("证照编号", "L0001"), offline), verdict.Indeterminate, codes{verdict.NotKnownOffline}},
-		{"a number that no event can name, offline", inOrder(codeShowing("证照编号", "沪字第1号"), offline), verdict.Valid, nil},
-		{"revoked under both names", inOrder(file, revoked, statedUnder(licenceID, statuslog.StatusRevoked, 0)), verdict.Invalid, codes{verdict.CredentialRevoked}},
-		{"one name lifts nothing under the other", inOrder(file, suspended, statedUnder(licenceID, statuslog.StatusValid, 0)), verdict.Invalid, codes{verdict.CredentialSuspended}},
-		{"lifted under its number", inOrder(file, suspended, statedUnder(local, statuslog.StatusValid, 0)), verdict.Valid, nil},
-		{"its bare number is revoked, perhaps for another type", inOrder(file, statedUnder("L0001", statuslog.StatusRevoked, 0)), verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
-		{"a revoked licence with another identifier has its number", inOrder(file, copied(statuslog.StatusRevoked)), verdict.Valid, nil},
-		{"the same, and it is suspended under the number", inOrder(file, copied(statuslog.StatusRevoked), suspended), verdict.Invalid, codes{verdict.CredentialSuspended}},
-		{"a code with only the number of a revoked licence", inOrder(codeShowing("证照编号", "L0001"), copied(statuslog.StatusRevoked)), verdict.Invalid, codes{verdict.CredentialRevoked}},
-		{"suspended under its number, and reinstated under both", inOrder(file, suspended, copied(statuslog.StatusValid)), verdict.Valid, nil},
+		{
+			"a file that is revoked under its number",
+			inOrder(file, revoked),
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked},
+		},
+		{
+			"a code that is revoked under its number",
+			inOrder(code, revoked),
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked},
+		},
+		{
+			"a code with a random handle that is revoked under its number",
+			inOrder(codeShowing("证照编号", "L0001"), revoked),
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked},
+		},
+		{
+			"that code offline",
+			inOrder(codeShowing("证照编号", "L0001"), offline),
+			verdict.Indeterminate,
+			codes{verdict.NotKnownOffline},
+		},
+		{
+			"a number that no event can name, offline",
+			inOrder(codeShowing("证照编号", "沪字第1号"), offline),
+			verdict.Valid,
+			nil,
+		},
+		{
+			"revoked under both names",
+			inOrder(file, revoked, statedUnder(licenceID, statuslog.StatusRevoked, 0)),
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked},
+		},
+		{
+			"one name lifts nothing under the other",
+			inOrder(file, suspended, statedUnder(licenceID, statuslog.StatusValid, 0)),
+			verdict.Invalid,
+			codes{verdict.CredentialSuspended},
+		},
+		{
+			"lifted under its number",
+			inOrder(file, suspended, statedUnder(local, statuslog.StatusValid, 0)),
+			verdict.Valid,
+			nil,
+		},
+		{
+			"its bare number is revoked, perhaps for another type",
+			inOrder(file, statedUnder("L0001", statuslog.StatusRevoked, 0)),
+			verdict.Indeterminate,
+			codes{verdict.CredentialStatusOther},
+		},
+		{
+			"a revoked licence with another identifier has its number",
+			inOrder(file, copied(statuslog.StatusRevoked)),
+			verdict.Valid,
+			nil,
+		},
+		{
+			"the same, and it is suspended under the number",
+			inOrder(file, copied(statuslog.StatusRevoked), suspended),
+			verdict.Invalid,
+			codes{verdict.CredentialSuspended},
+		},
+		{
+			"a code with only the number of a revoked licence",
+			inOrder(codeShowing("证照编号", "L0001"), copied(statuslog.StatusRevoked)),
+			verdict.Invalid,
+			codes{verdict.CredentialRevoked},
+		},
+		{
+			"suspended under its number, and reinstated under both",
+			inOrder(file, suspended, copied(statuslog.StatusValid)),
+			verdict.Valid,
+			nil,
+		},
 		{"the link to its file does not replace coverage", inOrder(file, pinned, func(w *world) {
 			w.police().StatusCoverage.Since = now - day
 			w.q.ValidAt = now - 2*day
 		}),
 			verdict.Indeterminate, codes{verdict.StatusNotCovered}},
-		{"another number is revoked", inOrder(ofdShowing("ZZBS", licenceID, "证照编号", "L0002"), revoked), verdict.Valid, nil},
+		{
+			"another number is revoked",
+			inOrder(ofdShowing("ZZBS", licenceID, "证照编号", "L0002"), revoked),
+			verdict.Valid,
+			nil,
+		},
 	}
 }()
 
@@ -103,15 +177,58 @@ var endRows = func() []row {
 	return []row{
 		{"the log has an end", inOrder(file, statedUnder(licenceID, statuslog.StatusValid, now)), verdict.Valid, nil},
 		{"the end in the log has passed", inOrder(file, ended), verdict.Invalid, expired},
-		{"before the end in the log", inOrder(file, ended, func(w *world) { w.q.ValidAt = now - day }), verdict.Valid, nil},
-		{"renewed in the log", inOrder(file, ended, statedUnder(licenceID, statuslog.StatusValid, now+day)), verdict.Valid, nil},
-		{"the log does not extend a signed end", inOrder(ofdShowing("ZZBS", licenceID, "ZZYXQJZRQ", "2026-05-20"), statedUnder(licenceID, statuslog.StatusValid, now+day)), verdict.Invalid, expired},
-		{"a file's end under a common name", ofdShowing("ZZBS", licenceID, "有效期至", "2026-05-20"), verdict.Invalid, expired},
-		{"one end in two notations", ofdShowing("ZZBS", licenceID, "有效期至", "2026年6月1日", "ZZYXQJZRQ", "20260601"), verdict.Valid, nil},
-		{"the last day, written with a time", ofdShowing("ZZBS", licenceID, "有效期截止日期", "2026-06-01 00:00:00"), verdict.Valid, nil},
+		{
+			"before the end in the log",
+			inOrder(file, ended, func(w *world) { w.q.ValidAt = now - day }),
+			verdict.Valid,
+			nil,
+		},
+		{
+			"renewed in the log",
+			inOrder(file, ended, statedUnder(licenceID, statuslog.StatusValid, now+day)),
+			verdict.Valid,
+			nil,
+		},
+		{
+			"the log does not extend a signed end",
+			inOrder(
+				ofdShowing("ZZBS", licenceID, "ZZYXQJZRQ", "2026-05-20"),
+				statedUnder(licenceID, statuslog.StatusValid, now+day),
+			),
+			verdict.Invalid,
+			expired,
+		},
+		{
+			"a file's end under a common name",
+			ofdShowing("ZZBS", licenceID, "有效期至", "2026-05-20"),
+			verdict.Invalid,
+			expired,
+		},
+		{
+			"one end in two notations",
+			ofdShowing("ZZBS", licenceID, "有效期至", "2026年6月1日", "ZZYXQJZRQ", "20260601"),
+			verdict.Valid,
+			nil,
+		},
+		{
+			"the last day, written with a time",
+			ofdShowing("ZZBS", licenceID, "有效期截止日期", "2026-06-01 00:00:00"),
+			verdict.Valid,
+			nil,
+		},
 		{"an end on a code's face", codeShowing("有效期至", "2026-05-31"), verdict.Invalid, expired},
-		{"a start on a code's face", codeShowing("有效期自", "2026-06-02"), verdict.Invalid, codes{verdict.NotYetValid}},
-		{"an unreadable end on a code's face", codeShowing("有效期至", "年底"), verdict.Indeterminate, codes{verdict.DateUnreadable}},
+		{
+			"a start on a code's face",
+			codeShowing("有效期自", "2026-06-02"),
+			verdict.Invalid,
+			codes{verdict.NotYetValid},
+		},
+		{
+			"an unreadable end on a code's face",
+			codeShowing("有效期至", "年底"),
+			verdict.Indeterminate,
+			codes{verdict.DateUnreadable},
+		},
 	}
 }()
 

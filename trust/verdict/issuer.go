@@ -84,8 +84,15 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 	case !j.typeGranted(a):
 		v.report(TypeNotGranted, "type "+typeLabel(j.view.National, j.cred.Type))
 	}
-	if (v.Has(RoleNotGranted) || v.Has(TypeNotGranted)) && j.rulesOut(s.province) && slices.Contains(j.homesOf(a.Authority), a.Province) {
-		v.reportIn(StepGrant, IssuerRuledOut, fmt.Sprintf("%s has listed all its issuers of the type %s", a.Province, typeLabel(j.view.National, j.cred.Type)))
+	if (v.Has(RoleNotGranted) || v.Has(TypeNotGranted)) &&
+		j.rulesOut(s.province) &&
+		slices.Contains(j.homesOf(a.Authority), a.Province) {
+		v.reportIn(
+			StepGrant,
+			IssuerRuledOut,
+			fmt.Sprintf("%s has listed all its issuers of the type %s",
+				a.Province, typeLabel(j.view.National, j.cred.Type)),
+		)
 	}
 	if !a.AllowsFormat(j.neededFormat()) {
 		v.report(FormatNotGranted, "format "+quote(j.neededFormat()))
@@ -100,7 +107,9 @@ func (j *judgement) judgeGrant(v *Verdict, s *signer) {
 			code = AuthorityMismatch
 		}
 		v.report(code, fmt.Sprintf("credential %s, issuer %s", quote(j.cred.Authority), a.Authority))
-	} else if j.cred.Handle != nil && j.cred.Identifier != "" && s.province.NamesOtherAuthority(j.cred.Identifier, a.Authority) {
+	} else if j.cred.Handle != nil &&
+		j.cred.Identifier != "" &&
+		s.province.NamesOtherAuthority(j.cred.Identifier, a.Authority) {
 		v.report(AuthorityMismatch, "its identifier names another authority") // whose revocations would miss it
 	}
 }

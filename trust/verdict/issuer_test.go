@@ -46,7 +46,12 @@ var signatureRows = []row{
 		other.KID = w.c.KID
 		w.c = other
 	}, verdict.Invalid, codes{verdict.SignatureInvalid}},
-	{"token claims another algorithm", func(w *world) { w.c.Algorithm = "RS256" }, verdict.Invalid, codes{verdict.AlgorithmMismatch}},
+	{
+		"token claims another algorithm",
+		func(w *world) { w.c.Algorithm = "RS256" },
+		verdict.Invalid,
+		codes{verdict.AlgorithmMismatch},
+	},
 	{"token claims another algorithm, list stale", func(w *world) {
 		stale(w)
 		w.c.Algorithm = "RS256"
@@ -57,35 +62,67 @@ var signatureRows = []row{
 		w.c.Anchor = ""
 		w.c.KID = []byte("12345678")
 	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"kid of another key", func(w *world) { w.c.KID = []byte("12345678") }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
+	{
+		"kid of another key",
+		func(w *world) { w.c.KID = []byte("12345678") },
+		verdict.Invalid,
+		codes{verdict.IssuerImpersonated},
+	},
 	{"kid right but for its last byte beyond the index", func(w *world) {
 		id := must(certs.Parse(keys().police)).KeyID()
 		w.c.KID = append(append([]byte{}, id[:8]...), ^id[8])
 	}, verdict.Invalid, codes{verdict.IssuerImpersonated}},
-	{"kid shorter than any hint", func(w *world) { w.c.KID = w.c.KID[:7] }, verdict.Invalid, codes{verdict.IssuerImpersonated}},
+	{
+		"kid shorter than any hint",
+		func(w *world) { w.c.KID = w.c.KID[:7] },
+		verdict.Invalid,
+		codes{verdict.IssuerImpersonated},
+	},
 
-	{"unlisted anchor", func(w *world) { w.c.Anchor = "nobody" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
+	{
+		"unlisted anchor",
+		func(w *world) { w.c.Anchor = "nobody" },
+		verdict.Indeterminate,
+		codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled},
+	},
 	{"unlisted anchor, head at its greatest age", func(w *world) {
 		w.age(300)
 		w.c.Anchor = "nobody"
 	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"unlisted anchor, head a second older", func(w *world) {
-		stale(w)
-		w.c.Anchor = "nobody"
+	{
+		"unlisted anchor, head a second older",
+		func(w *world) {
+			stale(w)
+			w.c.Anchor = "nobody"
+		},
+		verdict.Indeterminate,
+		codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead},
 	},
-		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
-	{"unlisted anchor, stale list accepted: absence still proves nothing", func(w *world) {
-		stale(w)
-		w.q.AcceptStale = true
-		w.c.Anchor = "nobody"
+	{
+		"unlisted anchor, stale list accepted: absence still proves nothing",
+		func(w *world) {
+			stale(w)
+			w.q.AcceptStale = true
+			w.c.Anchor = "nobody"
+		},
+		verdict.Indeterminate,
+		codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleAccepted},
 	},
-		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleAccepted}},
-	{"unlisted anchor, clock in doubt", func(w *world) {
-		w.q.ClockInDoubt = true
-		w.c.Anchor = "nobody"
+	{
+		"unlisted anchor, clock in doubt",
+		func(w *world) {
+			w.q.ClockInDoubt = true
+			w.c.Anchor = "nobody"
+		},
+		verdict.Indeterminate,
+		codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.ClockInDoubt},
 	},
-		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.ClockInDoubt}},
-	{"refused anchor", func(w *world) { w.province(shanghai).Types = []string{"other*"} }, verdict.Indeterminate, codes{verdict.AnchorRefused}},
+	{
+		"refused anchor",
+		func(w *world) { w.province(shanghai).Types = []string{"other*"} },
+		verdict.Indeterminate,
+		codes{verdict.AnchorRefused},
+	},
 	{"refused anchor of a credential that names its key alone", func(w *world) {
 		w.c.Anchor = ""
 		w.province(shanghai).Types = []string{"other*"}
@@ -113,42 +150,83 @@ var signatureRows = []row{
 		w.c = w.issue(c, keys().policeKey)
 	}, verdict.Invalid, codes{verdict.IssuerImpersonated}},
 
-	{"the nodes of the cluster disagree", func(w *world) { w.split = "n1 | n2" }, verdict.Indeterminate, codes{verdict.ClusterDisagrees, verdict.EvidenceUnavailable}},
+	{
+		"the nodes of the cluster disagree",
+		func(w *world) { w.split = "n1 | n2" },
+		verdict.Indeterminate,
+		codes{verdict.ClusterDisagrees, verdict.EvidenceUnavailable},
+	},
 	{"no national list", func(w *world) { w.noNational = true }, verdict.Indeterminate, codes{verdict.NotConfigured}},
-	{"province not in the national list", func(w *world) { w.c.Province = "440000" }, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"list never had", func(w *world) { delete(w.lists, shanghai) }, verdict.Indeterminate, codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable}},
-	{"head never had: the list does not count", func(w *world) { delete(w.heads, shanghai) }, verdict.Indeterminate, codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable}},
-	{"list keys dropped: the list counts no longer", func(w *world) { w.adjust = func(v *registry.View) { v.Provinces[shanghai].ListKeysRevoked = true } },
-		verdict.Indeterminate, codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable}},
+	{
+		"province not in the national list",
+		func(w *world) { w.c.Province = "440000" },
+		verdict.Indeterminate,
+		codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled},
+	},
+	{
+		"list never had",
+		func(w *world) { delete(w.lists, shanghai) },
+		verdict.Indeterminate,
+		codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable},
+	},
+	{
+		"head never had: the list does not count",
+		func(w *world) { delete(w.heads, shanghai) },
+		verdict.Indeterminate,
+		codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable},
+	},
+	{
+		"list keys dropped: the list counts no longer",
+		func(w *world) { w.adjust = func(v *registry.View) { v.Provinces[shanghai].ListKeysRevoked = true } },
+		verdict.Indeterminate,
+		codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable},
+	},
 	{"list keys dropped, stale evidence accepted", func(w *world) {
 		w.q.AcceptStale = true
 		w.adjust = func(v *registry.View) { v.Provinces[shanghai].ListKeysRevoked = true }
 	}, verdict.Indeterminate, codes{verdict.TrustListUnavailable, verdict.EvidenceUnavailable}},
-	{"list keys of another province dropped", func(w *world) { w.adjust = func(v *registry.View) { v.Provinces[zhejiang].ListKeysRevoked = true } }, verdict.Valid, nil},
-	{"province known, nothing held of it", func(w *world) { w.adjust = func(v *registry.View) { delete(v.Provinces, shanghai) } },
-		verdict.Indeterminate, codes{verdict.TrustListUnavailable}},
+	{
+		"list keys of another province dropped",
+		func(w *world) { w.adjust = func(v *registry.View) { v.Provinces[zhejiang].ListKeysRevoked = true } },
+		verdict.Valid,
+		nil,
+	},
+	{
+		"province known, nothing held of it",
+		func(w *world) { w.adjust = func(v *registry.View) { delete(v.Provinces, shanghai) } },
+		verdict.Indeterminate,
+		codes{verdict.TrustListUnavailable},
+	},
 
 	{"no hint: all anchors are tried", unhinted, verdict.Valid, nil},
 	{"no hint, none fits, list current", func(w *world) {
 		unhinted(w)
 		w.c.Message[40] ^= 1
 	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"no hint, none fits, list stale: a newer one may have the key", func(w *world) {
-		unhinted(w)
-		stale(w)
-		w.c.Message[40] ^= 1
+	{
+		"no hint, none fits, list stale: a newer one may have the key",
+		func(w *world) {
+			unhinted(w)
+			stale(w)
+			w.c.Message[40] ^= 1
+		},
+		verdict.Indeterminate,
+		codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead},
 	},
-		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
 	{"no hint, no anchor with the algorithm", func(w *world) {
 		unhinted(w)
 		w.c.Algorithm = "EdDSA"
 	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled}},
-	{"no hint, no anchor with the algorithm, list stale", func(w *world) {
-		unhinted(w)
-		stale(w)
-		w.c.Algorithm = "EdDSA"
+	{
+		"no hint, no anchor with the algorithm, list stale",
+		func(w *world) {
+			unhinted(w)
+			stale(w)
+			w.c.Algorithm = "EdDSA"
+		},
+		verdict.Indeterminate,
+		codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead},
 	},
-		verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
 	{"no hint, as many anchors as are tried", func(w *world) {
 		unhinted(w)
 		crowd(w, 126)
@@ -377,8 +455,18 @@ func everFresh(w *world) {
 
 var chainRows = []row{
 	{"listed subject under the CA", func(w *world) { w.carry(keys().leaf) }, verdict.Valid, nil},
-	{"listed subject through a carried CA", func(w *world) { w.carry(keys().deepLeaf, keys().subCA.Raw) }, verdict.Valid, nil},
-	{"three certificates carried, the anchor's own among them", func(w *world) { w.carry(keys().deepLeaf, keys().subCA.Raw, keys().ca.Raw) }, verdict.Valid, nil},
+	{
+		"listed subject through a carried CA",
+		func(w *world) { w.carry(keys().deepLeaf, keys().subCA.Raw) },
+		verdict.Valid,
+		nil,
+	},
+	{
+		"three certificates carried, the anchor's own among them",
+		func(w *world) { w.carry(keys().deepLeaf, keys().subCA.Raw, keys().ca.Raw) },
+		verdict.Valid,
+		nil,
+	},
 	{"listed by the digest of its name", func(w *world) {
 		w.anchor(shanghai, "ca").Subjects = []string{must(certs.Parse(keys().unlisted)).SubjectDigest().String()}
 		w.carry(keys().unlisted)
@@ -408,21 +496,41 @@ var chainRows = []row{
 	},
 		verdict.Indeterminate, codes{verdict.TooManyCandidates}},
 	{"subject not listed", func(w *world) { w.carry(keys().unlisted) }, verdict.Indeterminate, inDoubt},
-	{"subject not listed, list stale", func(w *world) {
-		stale(w)
-		w.carry(keys().unlisted)
-	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
+	{
+		"subject not listed, list stale",
+		func(w *world) {
+			stale(w)
+			w.carry(keys().unlisted)
+		},
+		verdict.Indeterminate,
+		codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead},
+	},
 	{"no subject listed: the CA speaks for nobody", func(w *world) {
 		w.anchor(shanghai, "ca").Subjects = []string{}
 		w.carry(keys().leaf)
 	},
 		verdict.Indeterminate, codes{verdict.IssuerNotEnrolled}},
-	{"under another CA of the same subject", func(w *world) { w.carry(keys().foreignLeaf) }, verdict.Indeterminate, inDoubt},
-	{"under another CA, which is carried too", func(w *world) { w.carry(keys().foreignLeaf, keys().foreignCA.Raw) }, verdict.Indeterminate, inDoubt},
-	{"under another CA, list stale", func(w *world) {
-		stale(w)
-		w.carry(keys().foreignLeaf)
-	}, verdict.Indeterminate, codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead}},
+	{
+		"under another CA of the same subject",
+		func(w *world) { w.carry(keys().foreignLeaf) },
+		verdict.Indeterminate,
+		inDoubt,
+	},
+	{
+		"under another CA, which is carried too",
+		func(w *world) { w.carry(keys().foreignLeaf, keys().foreignCA.Raw) },
+		verdict.Indeterminate,
+		inDoubt,
+	},
+	{
+		"under another CA, list stale",
+		func(w *world) {
+			stale(w)
+			w.carry(keys().foreignLeaf)
+		},
+		verdict.Indeterminate,
+		codes{verdict.IssuerInDoubt, verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList, verdict.StaleHead},
+	},
 	{"carried CA missing", func(w *world) { w.carry(keys().deepLeaf) }, verdict.Indeterminate, inDoubt},
 	{"the CA signs itself", func(w *world) {
 		c := claims()
@@ -496,16 +604,29 @@ var chainRows = []row{
 		w.c.Issued = 0
 		w.c.NotBefore = issued
 	}, verdict.Valid, nil},
-	{"no time at all: the requested time decides", func(w *world) { w.c.Issued = 0 }, verdict.Valid, codes{verdict.IssueTimeAbsent}},
+	{
+		"no time at all: the requested time decides",
+		func(w *world) { w.c.Issued = 0 },
+		verdict.Valid,
+		codes{verdict.IssueTimeAbsent},
+	},
 	{"no time at all, asked about a day before the grant", func(w *world) {
 		w.c.Issued = 0
 		w.q.ValidAt = grant - 1
 	},
 		verdict.Indeterminate, codes{verdict.AnchorNotYetGranted, verdict.StatusNotCovered, verdict.IssueTimeAbsent}},
-	{"certificate for encryption only", func(w *world) { w.police().Certificate = forEncryption(keys().root, keys().rootKey) },
-		verdict.Indeterminate, codes{verdict.CertificateMayNotSign}},
-	{"single signer for encryption only", func(w *world) { w.singleUnder(forEncryption(keys().foreignCA, keys().foreignCAKey)) },
-		verdict.Valid, codes{verdict.CertificateUsageUnusual}},
+	{
+		"certificate for encryption only",
+		func(w *world) { w.police().Certificate = forEncryption(keys().root, keys().rootKey) },
+		verdict.Indeterminate,
+		codes{verdict.CertificateMayNotSign},
+	},
+	{
+		"single signer for encryption only",
+		func(w *world) { w.singleUnder(forEncryption(keys().foreignCA, keys().foreignCAKey)) },
+		verdict.Valid,
+		codes{verdict.CertificateUsageUnusual},
+	},
 	{"single signer with a critical extension that nobody knows", func(w *world) {
 		const (
 			keyUsage = "\x06\x03\x55\x1d\x0f\x01\x01\xff"
@@ -517,7 +638,9 @@ var chainRows = []row{
 
 // forEncryption returns a certificate of the police's key whose key usage forbids signing.
 func forEncryption(by *certs.Certificate, byKey *sm2sig.PrivateKey) []byte {
-	return certify("police", keys().policeKey, by, byKey, func(t *certs.Template) { t.KeyUsage = certs.KeyEncipherment }).Raw
+	return certify("police", keys().policeKey, by, byKey, func(t *certs.Template) {
+		t.KeyUsage = certs.KeyEncipherment
+	}).Raw
 }
 
 // singleUnder makes the police a single signer with this certificate.
@@ -558,10 +681,30 @@ func preferGoodStanding(p *national.Province, s national.Status, t trust.Time) {
 
 var standingRows = []row{
 	{"granted since the second of issue", func(w *world) { since(w.police(), issued) }, verdict.Valid, nil},
-	{"granted a second later", func(w *world) { since(w.police(), issued+1) }, verdict.Indeterminate, codes{verdict.AnchorNotYetGranted}},
-	{"withdrawn a second after issue", func(w *world) { withdraw(w.police(), issued+1) }, verdict.Valid, codes{verdict.AnchorWithdrawnLater}},
-	{"withdrawn in the second of issue", func(w *world) { withdraw(w.police(), issued) }, verdict.Invalid, codes{verdict.AnchorWithdrawn}},
-	{"withdrawn a second before issue", func(w *world) { withdraw(w.police(), issued-1) }, verdict.Invalid, codes{verdict.AnchorWithdrawn}},
+	{
+		"granted a second later",
+		func(w *world) { since(w.police(), issued+1) },
+		verdict.Indeterminate,
+		codes{verdict.AnchorNotYetGranted},
+	},
+	{
+		"withdrawn a second after issue",
+		func(w *world) { withdraw(w.police(), issued+1) },
+		verdict.Valid,
+		codes{verdict.AnchorWithdrawnLater},
+	},
+	{
+		"withdrawn in the second of issue",
+		func(w *world) { withdraw(w.police(), issued) },
+		verdict.Invalid,
+		codes{verdict.AnchorWithdrawn},
+	},
+	{
+		"withdrawn a second before issue",
+		func(w *world) { withdraw(w.police(), issued-1) },
+		verdict.Invalid,
+		codes{verdict.AnchorWithdrawn},
+	},
 	{"withdrawn before issue, asked about a day before the withdrawal", func(w *world) {
 		withdraw(w.police(), issued-day)
 		w.q.ValidAt = issued - 2*day
@@ -573,9 +716,24 @@ var standingRows = []row{
 	},
 		verdict.Invalid, codes{verdict.AnchorWithdrawn, verdict.PastGrace}},
 	{"withdrawal that lies ahead", func(w *world) { withdraw(w.police(), now+1) }, verdict.Valid, nil},
-	{"withdrawn this second", func(w *world) { withdraw(w.police(), now) }, verdict.Valid, codes{verdict.AnchorWithdrawnLater}},
-	{"suspended a second after issue", func(w *world) { suspend(w.police(), issued+1) }, verdict.Valid, codes{verdict.AnchorSuspendedLater}},
-	{"suspended in the second of issue", func(w *world) { suspend(w.police(), issued) }, verdict.Indeterminate, codes{verdict.AnchorSuspended}},
+	{
+		"withdrawn this second",
+		func(w *world) { withdraw(w.police(), now) },
+		verdict.Valid,
+		codes{verdict.AnchorWithdrawnLater},
+	},
+	{
+		"suspended a second after issue",
+		func(w *world) { suspend(w.police(), issued+1) },
+		verdict.Valid,
+		codes{verdict.AnchorSuspendedLater},
+	},
+	{
+		"suspended in the second of issue",
+		func(w *world) { suspend(w.police(), issued) },
+		verdict.Indeterminate,
+		codes{verdict.AnchorSuspended},
+	},
 	{"suspended before issue, past grace", func(w *world) {
 		suspend(w.police(), issued)
 		w.age(300 + 86400 + 1)
@@ -591,13 +749,42 @@ var standingRows = []row{
 		reinstate(w.police(), issued)
 	}, verdict.Valid, nil},
 
-	{"province withdrawn a second after issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Withdrawn, issued+1) }, verdict.Indeterminate, codes{verdict.ProvinceWithdrawnLater}},
-	{"province withdrawn in the second of issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Withdrawn, issued) }, verdict.Invalid, codes{verdict.ProvinceWithdrawn}},
-	{"province suspended a second after issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, issued+1) }, verdict.Indeterminate, codes{verdict.ProvinceSuspendedLater}},
-	{"province suspended in the second of issue", func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, issued) }, verdict.Indeterminate, codes{verdict.ProvinceSuspended}},
-	{"another province suspended", func(w *world) { preferGoodStanding(w.province(zhejiang), national.Suspended, issued) }, verdict.Valid, nil},
-	{"province suspended, and this clock is behind", func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, now+1) },
-		verdict.Indeterminate, codes{verdict.ProvinceSuspendedLater}},
+	{
+		"province withdrawn a second after issue",
+		func(w *world) { preferGoodStanding(w.province(shanghai), national.Withdrawn, issued+1) },
+		verdict.Indeterminate,
+		codes{verdict.ProvinceWithdrawnLater},
+	},
+	{
+		"province withdrawn in the second of issue",
+		func(w *world) { preferGoodStanding(w.province(shanghai), national.Withdrawn, issued) },
+		verdict.Invalid,
+		codes{verdict.ProvinceWithdrawn},
+	},
+	{
+		"province suspended a second after issue",
+		func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, issued+1) },
+		verdict.Indeterminate,
+		codes{verdict.ProvinceSuspendedLater},
+	},
+	{
+		"province suspended in the second of issue",
+		func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, issued) },
+		verdict.Indeterminate,
+		codes{verdict.ProvinceSuspended},
+	},
+	{
+		"another province suspended",
+		func(w *world) { preferGoodStanding(w.province(zhejiang), national.Suspended, issued) },
+		verdict.Valid,
+		nil,
+	},
+	{
+		"province suspended, and this clock is behind",
+		func(w *world) { preferGoodStanding(w.province(shanghai), national.Suspended, now+1) },
+		verdict.Indeterminate,
+		codes{verdict.ProvinceSuspendedLater},
+	},
 	{"province suspended, stale data accepted", func(w *world) {
 		preferGoodStanding(w.province(shanghai), national.Suspended, issued+1)
 		w.q.AcceptStale = true
@@ -606,7 +793,12 @@ var standingRows = []row{
 		preferGoodStanding(w.province(shanghai), national.Withdrawn, issued+1)
 		w.say(shanghai, w.police().Authority, 1, statuslog.Event{Status: statuslog.StatusRevoked, Effective: issued})
 	}, verdict.Invalid, codes{verdict.CredentialRevoked, verdict.ProvinceWithdrawnLater}},
-	{"issued before the province joined", func(w *world) { w.province(shanghai).Since = issued + 1 }, verdict.Valid, nil},
+	{
+		"issued before the province joined",
+		func(w *world) { w.province(shanghai).Since = issued + 1 },
+		verdict.Valid,
+		nil,
+	},
 	{"both province and anchor: the worse decides", func(w *world) {
 		preferGoodStanding(w.province(shanghai), national.Withdrawn, issued)
 		suspend(w.police(), issued)
@@ -655,7 +847,12 @@ var compromiseRows = []row{
 		proveAt(w, police, 5)
 	},
 		verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
-	{"issued before, no leaf", func(w *world) { compromise(w, issued+1) }, verdict.Indeterminate, codes{verdict.KeyCompromisedUnproven}},
+	{
+		"issued before, no leaf",
+		func(w *world) { compromise(w, issued+1) },
+		verdict.Indeterminate,
+		codes{verdict.KeyCompromisedUnproven},
+	},
 	{"issued before, another authority's leaf", func(w *world) {
 		compromise(w, issued+1)
 		proveAt(w, cityHall, 1)
@@ -700,10 +897,25 @@ var compromiseRows = []row{
 }
 
 var grantRows = []row{
-	{"no role as an issuer", func(w *world) { w.police().Roles = []list.Role{list.RoleSealMaker} }, verdict.Indeterminate, codes{verdict.RoleNotGranted}},
-	{"another type", func(w *world) { w.c.Type = residence + "9" }, verdict.Indeterminate, codes{verdict.TypeNotGranted}},
+	{
+		"no role as an issuer",
+		func(w *world) { w.police().Roles = []list.Role{list.RoleSealMaker} },
+		verdict.Indeterminate,
+		codes{verdict.RoleNotGranted},
+	},
+	{
+		"another type",
+		func(w *world) { w.c.Type = residence + "9" },
+		verdict.Indeterminate,
+		codes{verdict.TypeNotGranted},
+	},
 	{"no type", func(w *world) { w.c.Type = "" }, verdict.Indeterminate, codes{verdict.TypeNotGranted}},
-	{"another format", func(w *world) { w.police().Formats = []string{"OFD"} }, verdict.Indeterminate, codes{verdict.FormatNotGranted}},
+	{
+		"another format",
+		func(w *world) { w.police().Formats = []string{"OFD"} },
+		verdict.Indeterminate,
+		codes{verdict.FormatNotGranted},
+	},
 	{"type and format", func(w *world) {
 		w.police().Formats = []string{"OFD"}
 		w.c.Type = "x"
@@ -716,13 +928,28 @@ var grantRows = []row{
 		}
 	}, verdict.Indeterminate, codes{verdict.AlgorithmNotAccepted}},
 	{"no authority named", func(w *world) { w.c.Authority = "" }, verdict.Valid, nil},
-	{"another authority of the list", func(w *world) { w.c.Authority = cityHall }, verdict.Invalid, codes{verdict.AuthorityMismatch}},
-	{"an authority of nowhere, sound code", func(w *world) { w.c.Authority = stranger }, verdict.Invalid, codes{verdict.AuthorityMismatch}},
+	{
+		"another authority of the list",
+		func(w *world) { w.c.Authority = cityHall },
+		verdict.Invalid,
+		codes{verdict.AuthorityMismatch},
+	},
+	{
+		"an authority of nowhere, sound code",
+		func(w *world) { w.c.Authority = stranger },
+		verdict.Invalid,
+		codes{verdict.AuthorityMismatch},
+	},
 	{"named as another type", func(w *world) {
 		catalogued(w, healthEntry)
 		titled(w, "健康证")
 	}, verdict.Valid, codes{verdict.TypeNameMismatch}},
-	{"region as the authority", func(w *world) { w.c.Authority = "310100" }, verdict.Valid, codes{verdict.AuthorityNonStandard}},
+	{
+		"region as the authority",
+		func(w *world) { w.c.Authority = "310100" },
+		verdict.Valid,
+		codes{verdict.AuthorityNonStandard},
+	},
 	{"mistyped check character", func(w *world) {
 		last := "0"
 		if police[17:] == last {

@@ -29,10 +29,30 @@ func expiredEarly(t *certs.Template) { t.NotAfter = grant - day }
 func forStamps(t *certs.Template)    { t.ExtendedKeyUsage = []string{certs.TimeStamping} }
 
 var lapseRows = []row{
-	{"listed maker, expired", madeBy(true, expiredEarly), verdict.Valid, codes{verdict.SealMakerUnusual, verdict.StatusNotPublished}},
-	{"listed maker, other usage", madeBy(true, forStamps), verdict.Valid, codes{verdict.SealMakerUnusual, verdict.StatusNotPublished}},
-	{"maker under a CA, expired", madeBy(false, expiredEarly), verdict.Indeterminate, codes{verdict.SealMakerLapse, verdict.StatusNotPublished}},
-	{"maker under a CA, other usage", madeBy(false, forStamps), verdict.Indeterminate, codes{verdict.SealMakerLapse, verdict.StatusNotPublished}},
+	{
+		"listed maker, expired",
+		madeBy(true, expiredEarly),
+		verdict.Valid,
+		codes{verdict.SealMakerUnusual, verdict.StatusNotPublished},
+	},
+	{
+		"listed maker, other usage",
+		madeBy(true, forStamps),
+		verdict.Valid,
+		codes{verdict.SealMakerUnusual, verdict.StatusNotPublished},
+	},
+	{
+		"maker under a CA, expired",
+		madeBy(false, expiredEarly),
+		verdict.Indeterminate,
+		codes{verdict.SealMakerLapse, verdict.StatusNotPublished},
+	},
+	{
+		"maker under a CA, other usage",
+		madeBy(false, forStamps),
+		verdict.Indeterminate,
+		codes{verdict.SealMakerLapse, verdict.StatusNotPublished},
+	},
 	{"maker withdrawn", func(w *world) {
 		w.sealed(func(*sealing) {})
 		withdraw(w.anchor(shanghai, "second"), issued-day)

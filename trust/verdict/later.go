@@ -23,7 +23,12 @@ var aboutCoverage = []Finding{ContentNotCovered, ContentAppended, OtherSignature
 //
 // A bare file has a range for each signature, and several authorities may list one key. Only a statement about a range says which of them
 // has signed. So two signatures are compared for the range of the later one, and the first statement decides the issuer for all that follow.
-func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential.Credential, in Input) (*credential.Credential, *Verdict) {
+func judgeSignatures(
+	view *registry.View,
+	s registry.StatusReader,
+	c *credential.Credential,
+	in Input,
+) (*credential.Credential, *Verdict) {
 	first := judge(view, s, c, in)
 	if c == nil || len(c.Later) == 0 || first.Credential == nil {
 		return c, first
@@ -64,7 +69,8 @@ func judgeSignatures(view *registry.View, s registry.StatusReader, c *credential
 	if ignored > 0 {
 		detail := fmt.Sprintf("%d of %d later signatures", ignored, len(c.Later))
 		if len(faults) > 0 {
-			detail = fmt.Sprintf("%d of %d later signatures; under a key of the issuer: %s", ignored, len(c.Later), strings.Join(slices.Compact(faults), ", "))
+			detail = fmt.Sprintf("%d of %d later signatures; under a key of the issuer: %s",
+				ignored, len(c.Later), strings.Join(slices.Compact(faults), ", "))
 		}
 		found.report(LaterSignature, detail)
 	}
@@ -97,7 +103,9 @@ func shareAuthority(a, b []signer) bool {
 
 // findingsBeyond returns the findings of v that did not pass, and whose codes other lacks.
 func (v *Verdict) findingsBeyond(other *Verdict) []Reason {
-	return slices.DeleteFunc(slices.Clone(v.Reasons), func(r Reason) bool { return r.Outcome == Passed || other.Has(r.Finding) })
+	return slices.DeleteFunc(slices.Clone(v.Reasons), func(r Reason) bool {
+		return r.Outcome == Passed || other.Has(r.Finding)
+	})
 }
 
 // addFindings reports the findings that did not pass and that v lacks, except the given ones. format has one %s, for the detail.

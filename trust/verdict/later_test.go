@@ -32,7 +32,13 @@ func policeHolder() ofdtest.Holder {
 func (w *world) furtherKey(authority string) ofdtest.Holder {
 	k := keys()
 	key := must(sm2sig.Generate(rand.Reader))
-	der := must(certs.Issue(rand.Reader, certs.Template{CommonName: "further", NotBefore: begin, NotAfter: end}, key.Public(), k.root, k.rootKey))
+	der := must(certs.Issue(
+		rand.Reader,
+		certs.Template{CommonName: "further", NotBefore: begin, NotAfter: end},
+		key.Public(),
+		k.root,
+		k.rootKey,
+	))
 	return w.listFurther(authority, ofdtest.Holder{Certificate: holderOf(der), Key: key})
 }
 
@@ -72,18 +78,48 @@ func TestLaterSignatures(t *testing.T) {
 		at        trust.Time // that the later signature states
 		counts    bool
 	}{
-		"a second key of the issuer":               {police, func(*world) {}, issued, true},
-		"the same, withdrawn afterwards":           {police, func(w *world) { withdraw(further(w), issued+day) }, issued, true},
-		"the same, withdrawn before":               {police, func(w *world) { withdraw(further(w), issued-day) }, issued, false},
-		"the same, and the signature is backdated": {police, func(w *world) { withdraw(further(w), issued-day) }, issued - 2*day, false},
-		"the same, stolen says the list":           {police, stolenLater, issued, false},
-		"the same, stolen says a CRL":              {police, byCRL(statuslog.StatusRevoked, issued+day), issued, false},
-		"the same, not granted the format":         {police, func(w *world) { further(w).Formats = []string{"HT1"} }, issued, false},
-		"an unlisted key":                          {police, func(w *world) { drop(w, "the-further") }, issued, false},
-		"another authority":                        {library, func(*world) {}, issued, false},
-		"another authority, stolen says the list":  {library, stolenLater, issued, false},
-		"another authority, stolen says a CRL":     {library, byCRL(statuslog.StatusRevoked, issued+day), issued, false},
-		"another authority, superseded":            {library, byCRL(statuslog.StatusSuperseded, issued-day), issued, false},
+		"a second key of the issuer": {police, func(*world) {}, issued, true},
+		"the same, withdrawn afterwards": {
+			police,
+			func(w *world) { withdraw(further(w), issued+day) },
+			issued,
+			true,
+		},
+		"the same, withdrawn before": {
+			police,
+			func(w *world) { withdraw(further(w), issued-day) },
+			issued,
+			false,
+		},
+		"the same, and the signature is backdated": {
+			police,
+			func(w *world) { withdraw(further(w), issued-day) },
+			issued - 2*day,
+			false,
+		},
+		"the same, stolen says the list": {police, stolenLater, issued, false},
+		"the same, stolen says a CRL":    {police, byCRL(statuslog.StatusRevoked, issued+day), issued, false},
+		"the same, not granted the format": {
+			police,
+			func(w *world) { further(w).Formats = []string{"HT1"} },
+			issued,
+			false,
+		},
+		"an unlisted key":                         {police, func(w *world) { drop(w, "the-further") }, issued, false},
+		"another authority":                       {library, func(*world) {}, issued, false},
+		"another authority, stolen says the list": {library, stolenLater, issued, false},
+		"another authority, stolen says a CRL": {
+			library,
+			byCRL(statuslog.StatusRevoked, issued+day),
+			issued,
+			false,
+		},
+		"another authority, superseded": {
+			library,
+			byCRL(statuslog.StatusSuperseded, issued-day),
+			issued,
+			false,
+		},
 	} {
 		t.Run(name+"/OFD", func(t *testing.T) {
 			w := newWorld(t)
@@ -92,7 +128,10 @@ func TestLaterSignatures(t *testing.T) {
 			seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().second), Key: keys().secondKey}
 			seal.Picture = must(specimen.Seal("示例局"))
 			signing := func(by ofdtest.Holder, at trust.Time) ofdtest.Signing {
-				s := ofdtest.Signing{Value: sealedValue(w, by.Certificate, by.Key, seal), Stamps: []string{specimen.Stamp}}
+				s := ofdtest.Signing{
+					Value:  sealedValue(w, by.Certificate, by.Key, seal),
+					Stamps: []string{specimen.Stamp},
+				}
 				s.Value.Time = at
 				return s
 			}
@@ -108,7 +147,8 @@ func TestLaterSignatures(t *testing.T) {
 			}
 			named := len(shown.Omitted) == 1 && shown.Omitted[0].Code == "later-signature"
 			if drawn := shown.SVG != asIssued.SVG; shown.SVG == "" || drawn != row.counts || named == row.counts {
-				t.Errorf("the later seal is drawn: %v, omitted %v, want it drawn: %v, and otherwise named", drawn, shown.Omitted, row.counts)
+				t.Errorf("the later seal is drawn: %v, omitted %v, want it drawn: %v, and otherwise named",
+					drawn, shown.Omitted, row.counts)
 			}
 		})
 		t.Run(name+"/PDF", func(t *testing.T) {
@@ -129,7 +169,8 @@ func TestLaterSignatures(t *testing.T) {
 			v := w.present(twice)
 			shown := disclosure.Show(v, 1, 0).Pages[0].PDF
 			if v.Result != want || v.Has(verdict.ChangedAfterSealing) == row.counts || len(shown) != len(sealed) {
-				t.Errorf("verdict = %s %v with %d bytes shown, want %s with %d", v.Result, v.Reasons, len(shown), want, len(sealed))
+				t.Errorf("verdict = %s %v with %d bytes shown, want %s with %d",
+					v.Result, v.Reasons, len(shown), want, len(sealed))
 			}
 		})
 	}
@@ -144,7 +185,10 @@ func TestRevokedCosignerCannotBeDropped(t *testing.T) {
 	}
 	notList := func(name string) bool { return name != ofdbuild.ListFile }
 	content := func(name string) bool { return notList(name) && name != "OFD.xml" }
-	files := ofdtest.Document("ZZBS", licenceID).Sign(t, sign(w.furtherKey(library), content)).Sign(t, sign(policeHolder(), notList))
+	files := ofdtest.Document("ZZBS", licenceID).Sign(
+		t,
+		sign(w.furtherKey(library), content),
+	).Sign(t, sign(policeHolder(), notList))
 	stolen(w.anchor(shanghai, "the-further"))
 	if v := w.present(files.Zip(t)); !v.Has(verdict.OtherSignatureRevoked) {
 		t.Errorf("as issued: verdict = %s %v, want other-signature-revoked", v.Result, findingsOf(v))
@@ -208,7 +252,8 @@ func TestUnlistedFileNamesItsLastSigner(t *testing.T) {
 	}
 	v = w.present(pdftest.Seal(t, once, byAnybody()).Data)
 	if v.Claimed.LastSigner != "" || v.Has(verdict.ChangedAfterSealing) {
-		t.Errorf("signed twice with one key: %v, claimed %+v, want one signer of the whole file", findingsOf(v), v.Claimed)
+		t.Errorf("signed twice with one key: %v, claimed %+v, want one signer of the whole file",
+			findingsOf(v), v.Claimed)
 	}
 }
 
@@ -233,7 +278,10 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 		}, verdict.Indeterminate},
 		"its tool changes the entry file": {func(x *sealing, later ofdtest.Signing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files {
-				return f.With("OFD.xml", []byte(strings.Replace(string(f.Data("OFD.xml")), "DocID>1", "DocID>2", 1))).Sign(t, later)
+				return f.With(
+					"OFD.xml",
+					[]byte(strings.Replace(string(f.Data("OFD.xml")), "DocID>1", "DocID>2", 1)),
+				).Sign(t, later)
 			}
 		}, verdict.Indeterminate},
 	} {
@@ -245,7 +293,8 @@ func TestLaterSignerTakesNothingOver(t *testing.T) {
 			row.change(x, ofdtest.Signing{Value: sealedValue(w, by.Certificate, by.Key, seal)})
 		})
 		if v := w.judge(); v.Result != row.want || v.Issuer.Authority != police || !v.Has(verdict.LaterSignature) {
-			t.Errorf("%s: verdict = %s %v by %s, want %s by the police", name, v.Result, v.Reasons, v.Issuer.Anchor, row.want)
+			t.Errorf("%s: verdict = %s %v by %s, want %s by the police",
+				name, v.Result, v.Reasons, v.Issuer.Anchor, row.want)
 		}
 	}
 }

@@ -94,15 +94,22 @@ func (l *licence) names(p *registry.Province, keys registry.SubjectKeys) licence
 			subjects, missing := p.Subjects(keys, text)
 			seen = append(seen, text)
 			n.missingKeys = max(n.missingKeys, missing)
-			n.others = append(n.others, name{kind: statuslog.KindCredential, subjects: subjects, local: !shared, shared: shared})
+			n.others = append(n.others, name{
+				kind:     statuslog.KindCredential,
+				subjects: subjects,
+				local:    !shared,
+				shared:   shared,
+			})
 		}
 	}
 	for _, number := range l.numbers() {
 		stated, _ := identifier.ParseName(identifier.Canonical(l.identifier)) // zero after an error
 		for _, issuer := range [...]string{l.authority, cmp.Or(stated.Issuer, l.authority)} {
-			if local := identifier.LocalName(l.credentialType, issuer, number); identifier.Check(local) == nil { // no event can have any other
+			// no event can have any other
+			if local := identifier.LocalName(l.credentialType, issuer, number); identifier.Check(local) == nil {
 				add(local, false)
-				add(number, true) // a file that has the number in place of an identifier is revoked under the number alone
+				// a file that has the number in place of an identifier is revoked under the number alone
+				add(number, true)
 			}
 		}
 	}

@@ -23,7 +23,13 @@ const (
 // validity returns the police's certificate with another validity.
 func validity(from, until trust.Time) []byte {
 	k := keys()
-	return must(certs.Issue(rand.Reader, certs.Template{CommonName: "police", NotBefore: from, NotAfter: until}, k.policeKey.Public(), k.root, k.rootKey))
+	return must(certs.Issue(
+		rand.Reader,
+		certs.Template{CommonName: "police", NotBefore: from, NotAfter: until},
+		k.policeKey.Public(),
+		k.root,
+		k.rootKey,
+	))
 }
 
 // carrying makes a credential of leafKey that brings a chain and names the CA's anchor.
@@ -77,7 +83,12 @@ func says(s statuslog.Status) func(w *world, f *column) {
 func certificateSays(s statuslog.Status) func(w *world, f *column) {
 	return func(w *world, f *column) {
 		subject := certificateSubject(w.police().Certificate)
-		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: s, Effective: moment})
+		w.say(shanghai, police, 0, statuslog.Event{
+			Kind:      statuslog.KindCertificate,
+			Subject:   subject,
+			Status:    s,
+			Effective: moment,
+		})
 	}
 }
 
@@ -121,7 +132,12 @@ func leave(w *world, f *column) {
 
 func arrive(w *world, _ *column) {
 	from := itself()
-	w.say(zhejiang, harbour, 0, statuslog.Event{Subject: successorSubject, Status: statuslog.StatusValid, Effective: moment, Predecessor: &from})
+	w.say(zhejiang, harbour, 0, statuslog.Event{
+		Subject:     successorSubject,
+		Status:      statuslog.StatusValid,
+		Effective:   moment,
+		Predecessor: &from,
+	})
 }
 
 func together(all ...func(w *world, f *column)) func(w *world, f *column) {
@@ -142,7 +158,10 @@ func defects() []defect {
 		{name: "#Signature and issuer"},
 		{name: "none"},
 		{name: "a signed byte is altered", after: func(w *world, _ *column) { w.c.Message = flip(w.c.Message, 40) }},
-		{name: "a byte of the signature is altered", after: func(w *world, _ *column) { w.c.Signature = flip(w.c.Signature, 40) }},
+		{
+			name:  "a byte of the signature is altered",
+			after: func(w *world, _ *column) { w.c.Signature = flip(w.c.Signature, 40) },
+		},
 		{name: "another algorithm is claimed", after: func(w *world, _ *column) { w.c.Algorithm = "EdDSA" }},
 		{
 			name: "the issuer is not listed",
@@ -176,11 +195,28 @@ func defects() []defect {
 		{name: "no national list was ever received", before: func(w *world, _ *column) { w.noNational = true }},
 
 		{name: "#Chain"},
-		{name: "certificate expires", timed: true, before: func(w *world, f *column) { w.police().Certificate = validity(begin, moment) }},
-		{name: "certificate begins", timed: true, before: func(w *world, f *column) { w.police().Certificate = validity(moment, end) }},
-		{name: "signer under a CA that lists it", make: carrying(func(k *keyring) [][]byte { return [][]byte{k.leaf} })},
-		{name: "signer under a CA that does not list it", make: carrying(func(k *keyring) [][]byte { return [][]byte{k.unlisted} })},
-		{name: "signer under a CA that is no anchor", make: carrying(func(k *keyring) [][]byte { return [][]byte{k.foreignLeaf} })},
+		{
+			name:   "certificate expires",
+			timed:  true,
+			before: func(w *world, f *column) { w.police().Certificate = validity(begin, moment) },
+		},
+		{
+			name:   "certificate begins",
+			timed:  true,
+			before: func(w *world, f *column) { w.police().Certificate = validity(moment, end) },
+		},
+		{
+			name: "signer under a CA that lists it",
+			make: carrying(func(k *keyring) [][]byte { return [][]byte{k.leaf} }),
+		},
+		{
+			name: "signer under a CA that does not list it",
+			make: carrying(func(k *keyring) [][]byte { return [][]byte{k.unlisted} }),
+		},
+		{
+			name: "signer under a CA that is no anchor",
+			make: carrying(func(k *keyring) [][]byte { return [][]byte{k.foreignLeaf} }),
+		},
 		{name: "signer is its own issuer", make: carrying(func(*keyring) [][]byte { return [][]byte{ownIssuer()} })},
 		{name: "signer at the end of a chain of 50", make: carrying(func(*keyring) [][]byte { return deepChain() })},
 
@@ -255,14 +291,22 @@ func defects() []defect {
 		},
 
 		{name: "#Rules of the format"},
-		{name: "presentation code without expiry", not: onlyHT1, after: func(w *world, _ *column) {
-			w.c.Presentation = true
-			w.c.Expires = 0
-		}},
+		{
+			name: "presentation code without expiry",
+			not:  onlyHT1,
+			after: func(w *world, _ *column) {
+				w.c.Presentation = true
+				w.c.Expires = 0
+			},
+		},
 		seal("seal expires", true, func(x *sealing) { x.seal.Until = moment }),
 		seal("seal begins", true, func(x *sealing) { x.seal.From = moment }),
-		seal("maker of the seal revoked before it made it", false, func(*sealing) {}).with(func(w *world, _ *column) { w.aboutMaker(statuslog.StatusRevoked, grant) }),
-		seal("maker of the seal revoked after it made it", false, func(*sealing) {}).with(func(w *world, _ *column) { w.aboutMaker(statuslog.StatusRevoked, grant+1) }),
+		seal("maker of the seal revoked before it made it", false, func(*sealing) {}).with(func(w *world, _ *column) {
+			w.aboutMaker(statuslog.StatusRevoked, grant)
+		}),
+		seal("maker of the seal revoked after it made it", false, func(*sealing) {}).with(func(w *world, _ *column) {
+			w.aboutMaker(statuslog.StatusRevoked, grant+1)
+		}),
 		seal("seal forged", false, func(x *sealing) { x.seal.Forge = true }),
 		seal("seal made by a company under a CA that makes seals", false, func(x *sealing) {
 			x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().unlisted), Key: keys().leafKey}
@@ -275,7 +319,9 @@ func defects() []defect {
 			w.anchor(shanghai, "ca").Roles = []list.Role{list.RoleIssuer, list.RoleSealMaker}
 		}),
 		seal("seal of another signer", false, func(x *sealing) { x.seal.Signers = [][]byte{keys().harbour} }),
-		seal("signature names another algorithm", false, func(x *sealing) { x.algorithm = []int{1, 2, 840, 113549, 1, 1, 11} }),
+		seal("signature names another algorithm", false, func(x *sealing) {
+			x.algorithm = []int{1, 2, 840, 113549, 1, 1, 11}
+		}),
 		seal("a page altered", false, func(x *sealing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files {
 				return f.With(pageFile, append(bytes.Clone(f.Data(pageFile)), ' '))
@@ -284,14 +330,22 @@ func defects() []defect {
 		seal("a page removed", false, func(x *sealing) {
 			x.after = func(f ofdtest.Files) ofdtest.Files { return f.Without(pageFile) }
 		}),
-		seal("a page covered by no reference", false, func(x *sealing) { x.signing.Cover = func(n string) bool { return n == "OFD.xml" } }),
+		seal("a page covered by no reference", false, func(x *sealing) {
+			x.signing.Cover = func(n string) bool { return n == "OFD.xml" }
+		}),
 		seal("a page added later", false, func(x *sealing) {
-			x.after = func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>")) }
+			x.after = func(f ofdtest.Files) ofdtest.Files {
+				return f.With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
+			}
 		}),
 
 		{name: "#Dates"},
 		{name: "expires", timed: true, after: func(w *world, _ *column) { w.c.Expires = moment }},
-		{name: "valid from, minus the clock skew", timed: true, after: func(w *world, _ *column) { w.c.NotBefore = moment + skew }},
+		{
+			name:  "valid from, minus the clock skew",
+			timed: true,
+			after: func(w *world, _ *column) { w.c.NotBefore = moment + skew },
+		},
 		{name: "states no time of issue", timed: false, after: func(w *world, _ *column) { w.c.Issued = 0 }},
 		{name: "the requested time is in the future", after: func(w *world, _ *column) { w.q.ValidAt = now + 61 }},
 		{name: "the clock is in doubt", after: func(w *world, _ *column) { w.q.ClockInDoubt = true }},
@@ -303,7 +357,10 @@ func defects() []defect {
 			timed: true,
 			not:   logless,
 			before: func(w *world, f *column) {
-				w.say(shanghai, police, 0, statuslog.Event{Status: statuslog.StatusSuspended, Effective: moment - 5*day})
+				w.say(shanghai, police, 0, statuslog.Event{
+					Status:    statuslog.StatusSuspended,
+					Effective: moment - 5*day,
+				})
 				w.say(shanghai, police, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: moment})
 			},
 		},
@@ -326,7 +383,12 @@ func defects() []defect {
 		{name: "not active", timed: true, not: logless, before: says(statuslog.StatusNotActive)},
 		{name: "of another status (其他)", timed: true, not: logless, before: says(statuslog.StatusOther)},
 		{name: "transferred (转出), the other province is silent", timed: true, not: logless, before: leave},
-		{name: "transferred (转出), received (转入) by the other province", timed: true, not: logless, before: together(leave, arrive)},
+		{
+			name:   "transferred (转出), received (转入) by the other province",
+			timed:  true,
+			not:    logless,
+			before: together(leave, arrive),
+		},
 		{name: "received (转入) by another province, not transferred", timed: true, not: logless, before: arrive},
 		{
 			name:  "revoked by mistake five days before, then corrected",
@@ -334,22 +396,42 @@ func defects() []defect {
 			not:   logless,
 			before: func(w *world, f *column) {
 				w.say(shanghai, police, 0, statuslog.Event{Status: statuslog.StatusRevoked, Effective: moment - 5*day})
-				w.say(shanghai, police, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: moment, Corrects: &statuslog.EventRef{}})
+				w.say(shanghai, police, 1, statuslog.Event{
+					Status:    statuslog.StatusValid,
+					Effective: moment,
+					Corrects:  &statuslog.EventRef{},
+				})
 			},
 		},
 		{name: "issuer's certificate revoked", timed: true, before: certificateSays(statuslog.StatusRevoked)},
 		{name: "issuer's certificate suspended", timed: true, before: certificateSays(statuslog.StatusSuspended)},
 		sealSays("seal lost (挂失)", sealIs(sealLost, moment)),
-		sealSays("seal lost, the issuance was logged a day before", registeredAt(police, moment-day), sealIs(sealLost, moment)),
+		sealSays(
+			"seal lost, the issuance was logged a day before",
+			registeredAt(police, moment-day),
+			sealIs(sealLost, moment),
+		),
 		sealSays("seal lost, then ended", sealIs(sealLost, moment), sealIs(sealEnded, moment+day)),
 		sealSays("seal lost, says its maker", aboutSeal(ownSeal, cityHall, sealLost, moment)),
 		sealSays("seal lost, says another authority", aboutSeal(ownSeal, library, sealLost, moment)),
 		sealSays("seal ended (注销)", sealIs(sealEnded, moment)),
 		sealSays("seal suspended (停用)", sealIs(sealSuspended, moment)),
-		sealSays("seal suspended, reinstated a day later", sealIs(sealSuspended, moment), sealIs(sealValid, moment+day)),
-		{name: "the log covers", timed: true, not: logless, before: anchorIs(func(a *list.Anchor, t at) { a.StatusCoverage.Since = t })},
+		sealSays(
+			"seal suspended, reinstated a day later",
+			sealIs(sealSuspended, moment),
+			sealIs(sealValid, moment+day),
+		),
+		{
+			name:   "the log covers",
+			timed:  true,
+			not:    logless,
+			before: anchorIs(func(a *list.Anchor, t at) { a.StatusCoverage.Since = t }),
+		},
 		{name: "status history starts", timed: true, before: func(w *world, _ *column) { w.historyFrom = moment }},
-		{name: "no statuses are published", before: func(w *world, f *column) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }},
+		{
+			name:   "no statuses are published",
+			before: func(w *world, f *column) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} },
+		},
 		{name: "there is no status log", before: func(w *world, _ *column) { w.noReader = true }},
 		{
 			name: "the status log cannot be read",
@@ -365,11 +447,30 @@ func defects() []defect {
 		{name: "trust list stale", before: func(w *world, f *column) { w.lists[shanghai].NextUpdate = now - 1 }},
 		{name: "national list stale", before: func(w *world, _ *column) { w.national.NextUpdate = now - 1 }},
 		{name: "two national lists of one number", before: func(w *world, _ *column) { w.contested = true }},
-		{name: "the province contradicts itself", before: func(w *world, f *column) { w.equivocating[shanghai] = true }},
-		{name: "head past grace, revoked (吊销)", not: logless, before: together(older(300+86400+1), says(statuslog.StatusRevoked))},
-		{name: "head past grace, suspended (暂扣)", not: logless, before: together(older(300+86400+1), says(statuslog.StatusSuspended))},
-		{name: "head past grace, forged", before: older(300 + 86400 + 1), after: func(w *world, _ *column) { w.c.Signature = flip(w.c.Signature, 40) }},
-		{name: "head past grace, expired", before: older(300 + 86400 + 1), after: func(w *world, _ *column) { w.c.Expires = moment }},
+		{
+			name:   "the province contradicts itself",
+			before: func(w *world, f *column) { w.equivocating[shanghai] = true },
+		},
+		{
+			name:   "head past grace, revoked (吊销)",
+			not:    logless,
+			before: together(older(300+86400+1), says(statuslog.StatusRevoked)),
+		},
+		{
+			name:   "head past grace, suspended (暂扣)",
+			not:    logless,
+			before: together(older(300+86400+1), says(statuslog.StatusSuspended)),
+		},
+		{
+			name:   "head past grace, forged",
+			before: older(300 + 86400 + 1),
+			after:  func(w *world, _ *column) { w.c.Signature = flip(w.c.Signature, 40) },
+		},
+		{
+			name:   "head past grace, expired",
+			before: older(300 + 86400 + 1),
+			after:  func(w *world, _ *column) { w.c.Expires = moment },
+		},
 	}
 }
 

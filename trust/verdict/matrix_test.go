@@ -109,7 +109,8 @@ func TestMatrix(t *testing.T) {
 	held := strings.Split(string(page), "\n")
 	for i, line := range strings.Split(want, "\n") {
 		if i >= len(held) || held[i] != line {
-			t.Errorf("the matrix has\n%s\nwant line %d of %s:\n%s", line, i+1, matrixFile, append(held, "")[min(i, len(held))])
+			t.Errorf("the matrix has\n%s\nwant line %d of %s:\n%s",
+				line, i+1, matrixFile, append(held, "")[min(i, len(held))])
 		}
 	}
 }

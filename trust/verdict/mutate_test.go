@@ -78,13 +78,23 @@ func TestCaches(t *testing.T) {
 		{"the signer's certificate is revoked", func(w *world) {
 			w.say(shanghai, police, 0, certificateEvent(keys().leaf))
 		}, true, verdict.CertificateRevokedUnproven},
-		{"the CA's certificate is revoked", func(w *world) { w.say(shanghai, police, 0, certificateEvent(keys().ca.Raw)) }, true, verdict.CertificateRevokedUnproven},
+		{
+			"the CA's certificate is revoked",
+			func(w *world) { w.say(shanghai, police, 0, certificateEvent(keys().ca.Raw)) },
+			true,
+			verdict.CertificateRevokedUnproven,
+		},
 		{"the maker's certificate is revoked from before the seal", func(w *world) {
 			e := certificateEvent(keys().second)
 			e.Effective = grant - day
 			w.say(shanghai, cityHall, 0, e)
 		}, true, verdict.SealMakerRevoked},
-		{"the trust list lists the signer no more", func(w *world) { w.anchor(shanghai, "ca").Subjects = []string{stranger} }, false, verdict.IssuerNotEnrolled},
+		{
+			"the trust list lists the signer no more",
+			func(w *world) { w.anchor(shanghai, "ca").Subjects = []string{stranger} },
+			false,
+			verdict.IssuerNotEnrolled,
+		},
 		{"the trust list drops the CA", func(w *world) { drop(w, "ca") }, false, verdict.IssuerInDoubt},
 		{"the trust list drops the maker", func(w *world) {
 			drop(w, "second")
@@ -93,7 +103,12 @@ func TestCaches(t *testing.T) {
 			maker.CredentialTypes = []string{}
 			w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, maker)
 		}, false, verdict.SealUndecided},
-		{"the national list has another root", func(w *world) { w.national.Roots = [][]byte{keys().foreignCA.Raw} }, false, verdict.AnchorRefused},
+		{
+			"the national list has another root",
+			func(w *world) { w.national.Roots = [][]byte{keys().foreignCA.Raw} },
+			false,
+			verdict.AnchorRefused,
+		},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			w := newWorld(t)
@@ -128,5 +143,10 @@ func TestCaches(t *testing.T) {
 
 // certificateEvent revokes a certificate as of now.
 func certificateEvent(der []byte) statuslog.Event {
-	return statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(der), Status: statuslog.StatusRevoked, Effective: now}
+	return statuslog.Event{
+		Kind:      statuslog.KindCertificate,
+		Subject:   certificateSubject(der),
+		Status:    statuslog.StatusRevoked,
+		Effective: now,
+	}
 }

@@ -21,7 +21,11 @@ func (j *judgement) fitsRole(a *list.Anchored) bool {
 	if !a.HasRole(list.RoleCopyMaker) {
 		return a.HasRole(list.RoleIssuer)
 	}
-	return !j.ofOriginal && c.Original != nil && c.Identifier != "" && !c.CopyUntil.IsZero() && c.CopyUntil <= j.issued+maxCopyLifetime
+	return !j.ofOriginal &&
+		c.Original != nil &&
+		c.Identifier != "" &&
+		!c.CopyUntil.IsZero() &&
+		c.CopyUntil <= j.issued+maxCopyLifetime
 }
 
 // neededFormat returns the format that the signer's anchor must have. A copy needs that of its original, whatever its own form: the

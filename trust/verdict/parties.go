@@ -29,7 +29,8 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 	use.existed = min(j.issued, cmp.Or(k.Stamped, j.issued))
 	if k.Part == credential.MadeSeal {
 		role = list.RoleSealMaker
-		if k.At < c.NotBefore && c.NotBefore <= j.issued { // real seals carry the date of an order or of an earlier certificate
+		// real seals carry the date of an order or of an earlier certificate
+		if k.At < c.NotBefore && c.NotBefore <= j.issued {
 			use.at = c.NotBefore
 		}
 	}
@@ -39,7 +40,10 @@ func (j *judgement) partyStatus(issuer *signer, k credential.KeyUse) (best crede
 	for a := range covering(issuer.province, c, role) {
 		s := &signer{anchor: a, province: issuer.province, path: a.Path}
 		if a.Certificate.Digest() != c.Digest() {
-			_, err := s.province.Checks().Pool([]*certs.Certificate{a.Certificate}, nil).Path(c, certs.PathOptions{}, j.in.Budget)
+			_, err := s.province.Checks().Pool(
+				[]*certs.Certificate{a.Certificate},
+				nil,
+			).Path(c, certs.PathOptions{}, j.in.Budget)
 			if err != nil {
 				continue
 			}
@@ -77,7 +81,12 @@ func (j *judgement) timeStamper(issuer *signer, at trust.Time, named func(*certs
 }
 
 // statusUnder returns the worst finding of couldSign about the party s. The events of its own and of the issuer's authority count.
-func (j *judgement) statusUnder(s, issuer *signer, role list.Role, use signing, granted trust.Time) (worst credential.KeyStatus, detail string) {
+func (j *judgement) statusUnder(
+	s, issuer *signer,
+	role list.Role,
+	use signing,
+	granted trust.Time,
+) (worst credential.KeyStatus, detail string) {
 	s = s.at(j.view.National, use.at)
 	found := newVerdict(j.in)
 	j.couldSign(found, &keyUse{

@@ -11,7 +11,13 @@ import (
 )
 
 // certify returns a certificate with the default validity, modified by change.
-func certify(name string, of *sm2sig.PrivateKey, by *certs.Certificate, byKey *sm2sig.PrivateKey, change func(*certs.Template)) *certs.Certificate {
+func certify(
+	name string,
+	of *sm2sig.PrivateKey,
+	by *certs.Certificate,
+	byKey *sm2sig.PrivateKey,
+	change func(*certs.Template),
+) *certs.Certificate {
 	t := certs.Template{CommonName: name, OrganizationCode: police, NotBefore: begin, NotAfter: end, PathLen: -1}
 	change(&t)
 	if by == nil {
@@ -34,14 +40,32 @@ func authorityOf(from, until trust.Time, pathLen int) func(*certs.Template) {
 func purposeRow(name string, want verdict.Result, reasons codes, purposes ...string) row {
 	return row{name, func(w *world) {
 		k := keys()
-		w.carry(certify("server", k.leafKey, k.ca, k.caKey, func(t *certs.Template) { t.ExtendedKeyUsage = purposes }).Raw)
+		w.carry(
+			certify("server", k.leafKey, k.ca, k.caKey, func(t *certs.Template) { t.ExtendedKeyUsage = purposes }).Raw,
+		)
 	}, want, reasons}
 }
 
 var pathRows = []row{
-	purposeRow("certificate of a web server", verdict.Indeterminate, codes{verdict.CertificateMayNotSign}, "1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"),
-	purposeRow("certificate for OCSP", verdict.Indeterminate, codes{verdict.CertificateMayNotSign}, "1.3.6.1.5.5.7.3.9"),
-	purposeRow("certificate for time stamps", verdict.Indeterminate, codes{verdict.CertificateMayNotSign}, certs.TimeStamping),
+	purposeRow(
+		"certificate of a web server",
+		verdict.Indeterminate,
+		codes{verdict.CertificateMayNotSign},
+		"1.3.6.1.5.5.7.3.1",
+		"1.3.6.1.5.5.7.3.2",
+	),
+	purposeRow(
+		"certificate for OCSP",
+		verdict.Indeterminate,
+		codes{verdict.CertificateMayNotSign},
+		"1.3.6.1.5.5.7.3.9",
+	),
+	purposeRow(
+		"certificate for time stamps",
+		verdict.Indeterminate,
+		codes{verdict.CertificateMayNotSign},
+		certs.TimeStamping,
+	),
 	purposeRow("certificate for mail and logging in", verdict.Valid, nil, "1.3.6.1.5.5.7.3.2", "1.3.6.1.5.5.7.3.4"),
 
 	{"a carried CA more than the national root allows", func(w *world) {
@@ -55,7 +79,12 @@ var pathRows = []row{
 	}, verdict.Indeterminate, inDoubt},
 
 	{"the CA has renewed its certificate", renewedCA(issued-day, issued-2*day), verdict.Valid, nil},
-	{"the CA's certificates leave a gap at the time of issue", renewedCA(issued-day, issued+day), verdict.Invalid, codes{verdict.CertificateNotInForce}},
+	{
+		"the CA's certificates leave a gap at the time of issue",
+		renewedCA(issued-day, issued+day),
+		verdict.Invalid,
+		codes{verdict.CertificateNotInForce},
+	},
 }
 
 // renewedCA has the police's certificate under a CA with two certificates for its key: one until a moment, one from a moment on.
@@ -65,6 +94,9 @@ func renewedCA(until, from trust.Time) func(*world) {
 		first := certify("renewing CA", k.caKey, k.root, k.rootKey, authorityOf(begin, until, -1))
 		second := certify("renewing CA", k.caKey, k.root, k.rootKey, authorityOf(from, end, -1))
 		w.police().Certificate = certify("police", k.policeKey, first, k.caKey, func(*certs.Template) {}).Raw
-		w.lists[shanghai].Anchors = append([]list.Anchor{anchor("a-first", police, first.Raw), anchor("a-second", police, second.Raw)}, w.lists[shanghai].Anchors...)
+		w.lists[shanghai].Anchors = append(
+			[]list.Anchor{anchor("a-first", police, first.Raw), anchor("a-second", police, second.Raw)},
+			w.lists[shanghai].Anchors...,
+		)
 	}
 }

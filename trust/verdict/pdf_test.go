@@ -47,7 +47,11 @@ func byHarbour() pdftest.Signing {
 }
 
 func byAnybody() pdftest.Signing {
-	own := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "anybody", NotBefore: begin, NotAfter: end}, keys().leafKey))
+	own := must(certs.SelfSigned(
+		rand.Reader,
+		certs.Template{CommonName: "anybody", NotBefore: begin, NotAfter: end},
+		keys().leafKey,
+	))
 	return messageBy(ofdtest.Holder{Certificate: holderOf(own), Key: keys().leafKey})
 }
 
@@ -58,7 +62,14 @@ func asPatent(w *world) pdftest.Signing {
 	s.Value.Form = ofdtest.V4
 	s.Z = true
 	s.Place = pdfbuild.Signature{Annotation: true}
-	s.Value.Seal = ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{keys().police}, Created: grant, From: grant, Until: end}.Make(w.t)
+	s.Value.Seal = ofdtest.Seal{
+		Version: 4,
+		Maker:   maker,
+		Signers: [][]byte{keys().police},
+		Created: grant,
+		From:    grant,
+		Until:   end,
+	}.Make(w.t)
 	return s
 }
 
@@ -164,30 +175,100 @@ var pdfRows = func() []row {
 			}.Make(w.t)
 			return pdftest.Seal(w.t, pdftest.Document(), s).Data
 		}), bad, codes{verdict.SealNotInForce}},
-		{"its issuer is granted no type", shownPDF(0, with(func(w *world) { w.police().CredentialTypes = []string{} })), open, genuine},
-		{"its issuer is not granted the format", shownPDF(affirmed, with(func(w *world) { w.police().Formats = []string{"OFD"} })), open, codes{verdict.FormatNotGranted}},
+		{
+			"its issuer is granted no type",
+			shownPDF(0, with(func(w *world) { w.police().CredentialTypes = []string{} })),
+			open,
+			genuine,
+		},
+		{
+			"its issuer is not granted the format",
+			shownPDF(affirmed, with(func(w *world) { w.police().Formats = []string{"OFD"} })),
+			open,
+			codes{verdict.FormatNotGranted},
+		},
 		{"its signer is not listed", shownPDF(0, valueOf(byAnybody)), open, codes{verdict.IssuerNotEnrolled}},
 		{"its signer is not listed, and a signed byte is altered", shownPDF(0, func(w *world, f pdfbuild.File) []byte {
 			return pdftest.Alter(valueOf(byAnybody)(w, f))
 		}), bad, codes{verdict.ContentAltered}},
 		{"signed twice by its issuer", shownPDF(0, signedAgain(byPolice, replacedPage())), open, genuine},
 		{"affirmed", shownPDF(affirmed, asIssued), verdict.Valid, nil},
-		{"affirmed, and a signed byte is altered", shownPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Alter(f.Data) }), bad, codes{verdict.ContentAltered}},
-		{"affirmed, and saved anew", shownPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Rewrite(f.Data) }), open, codes{verdict.FileRewritten}},
+		{
+			"affirmed, and a signed byte is altered",
+			shownPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Alter(f.Data) }),
+			bad,
+			codes{verdict.ContentAltered},
+		},
+		{
+			"affirmed, and saved anew",
+			shownPDF(affirmed, func(_ *world, f pdfbuild.File) []byte { return pdftest.Rewrite(f.Data) }),
+			open,
+			codes{verdict.FileRewritten},
+		},
 		{"affirmed, and a line end is added", shownPDF(affirmed, appended("\n")), open, changed},
 		{"affirmed, and an update replaces the page", shownPDF(affirmed, updated(replacedPage())), open, changed},
-		{"affirmed, and another authority replaces the page and signs", shownPDF(affirmed, signedAgain(byHarbour, replacedPage())), open, countersigned},
-		{"affirmed, and another authority hides the signature and signs", shownPDF(affirmed, signedAgain(byHarbour, withoutSignature())), open, countersigned},
+		{
+			"affirmed, and another authority replaces the page and signs",
+			shownPDF(affirmed, signedAgain(byHarbour, replacedPage())),
+			open,
+			countersigned,
+		},
+		{
+			"affirmed, and another authority hides the signature and signs",
+			shownPDF(affirmed, signedAgain(byHarbour, withoutSignature())),
+			open,
+			countersigned,
+		},
 		{"affirmed, and anybody signs it too", shownPDF(affirmed, signedAgain(byAnybody, nil)), open, countersigned},
-		{"affirmed, and other bytes than zeros follow the value", shownPDF(affirmed, inGap("01>")), verdict.NotRead, codes{verdict.Malformed}},
+		{
+			"affirmed, and other bytes than zeros follow the value",
+			shownPDF(affirmed, inGap("01>")),
+			verdict.NotRead,
+			codes{verdict.Malformed},
+		},
 		{"revoked", shownPDF(revoked, asIssued), bad, codes{verdict.CredentialRevoked}},
-		{"revoked, and signed again by its issuer", shownPDF(revoked, signedAgain(byPolice, nil)), bad, codes{verdict.CredentialRevoked}},
-		{"revoked, and a wrong startxref is added", shownPDF(revoked, appended("startxref\n7\n%%EOF\n")), bad, revokedAndChanged},
-		{"revoked, and an update hides the signature", shownPDF(revoked, updated(withoutSignature())), bad, revokedAndChanged},
-		{"revoked, and an archive is added", shownPDF(revoked, appended("PK\x03\x04PK\x01\x02PK\x05\x06")), bad, revokedAndChanged},
-		{"revoked, and a thousand ranges are added", shownPDF(revoked, appended(strings.Repeat("/ByteRange[0 1 2 9999]", 1000))), verdict.NotRead, codes{verdict.TooLarge}},
-		{"revoked, and the value is anybody's", shownPDF(revoked, valueOf(byAnybody)), open, codes{verdict.IssuerNotEnrolled}},
-		{"revoked, and the value is another authority's", shownPDF(revoked, valueOf(byHarbour)), open, codes{verdict.FileStatusNotStated}},
+		{
+			"revoked, and signed again by its issuer",
+			shownPDF(revoked, signedAgain(byPolice, nil)),
+			bad,
+			codes{verdict.CredentialRevoked},
+		},
+		{
+			"revoked, and a wrong startxref is added",
+			shownPDF(revoked, appended("startxref\n7\n%%EOF\n")),
+			bad,
+			revokedAndChanged,
+		},
+		{
+			"revoked, and an update hides the signature",
+			shownPDF(revoked, updated(withoutSignature())),
+			bad,
+			revokedAndChanged,
+		},
+		{
+			"revoked, and an archive is added",
+			shownPDF(revoked, appended("PK\x03\x04PK\x01\x02PK\x05\x06")),
+			bad,
+			revokedAndChanged,
+		},
+		{
+			"revoked, and a thousand ranges are added",
+			shownPDF(revoked, appended(strings.Repeat("/ByteRange[0 1 2 9999]", 1000))),
+			verdict.NotRead,
+			codes{verdict.TooLarge},
+		},
+		{
+			"revoked, and the value is anybody's",
+			shownPDF(revoked, valueOf(byAnybody)),
+			open,
+			codes{verdict.IssuerNotEnrolled},
+		},
+		{
+			"revoked, and the value is another authority's",
+			shownPDF(revoked, valueOf(byHarbour)),
+			open,
+			codes{verdict.FileStatusNotStated},
+		},
 		{"revoked, and the value names another algorithm", shownPDF(revoked, func(_ *world, f pdfbuild.File) []byte {
 			return bytes.ReplaceAll(f.Data, []byte("2a811ccf55018311"), []byte("2a811ccf55018312")) // the OID of SM3
 		}), open, codes{verdict.AlgorithmNotAccepted}},
@@ -219,8 +300,11 @@ func TestSealedVersionOfAChangedPDF(t *testing.T) {
 	shownPDF(statuslog.StatusValid, signedAgain(byHarbour, replacedPage()))(w)
 	changed := w.judge()
 	sealed := w.shown().verdictOn(w.file[:changed.Credential.SealedBytes])
-	if changed.Issuer.Anchor != "police" || sealed.Result != verdict.Valid || sealed.Credential.Digest == changed.Credential.Digest {
-		t.Errorf("the sealed version of %s's file is %s %v, want the police's, valid, with its own digest", changed.Issuer.Anchor, sealed.Result, findingsOf(sealed))
+	if changed.Issuer.Anchor != "police" ||
+		sealed.Result != verdict.Valid ||
+		sealed.Credential.Digest == changed.Credential.Digest {
+		t.Errorf("the sealed version of %s's file is %s %v, want the police's, valid, with its own digest",
+			changed.Issuer.Anchor, sealed.Result, findingsOf(sealed))
 	}
 	if c := sealed.Credential; c.Type != "" || c.SealedBytes != 0 {
 		t.Errorf("credential = %+v, want neither the anchor's type nor a length", c)

@@ -68,7 +68,8 @@ func TestPDFCopyThatWasChanged(t *testing.T) {
 	under(subjectKey(1), police, 1, statuslog.StatusRevoked)(c.world)
 	for _, update := range []string{"startxref\n7\n%%EOF\n", "9 0 obj\n<</HutongCopy[]>>\nendobj\n%%EOF\n"} {
 		if v := c.verify(append(bytes.Clone(c.copy), update...)); !v.Has(verdict.CredentialRevoked) {
-			t.Errorf("revoked, and %q follows: verdict = %s %v, want credential-revoked", update, v.Result, findingsOf(v))
+			t.Errorf("revoked, and %q follows: verdict = %s %v, want credential-revoked",
+				update, v.Result, findingsOf(v))
 		}
 	}
 }
@@ -105,7 +106,11 @@ func TestForeignPDFGainsNothingByTheFields(t *testing.T) {
 		"no fields":            {sealed("", pdf.CopyName), []string{"OFD", "PDF"}, verdict.Malformed},
 		"a reference":          {sealed("/HutongCopy 1 0 R", pdf.CopyName), []string{"OFD", "PDF"}, verdict.Malformed},
 		"the fields twice":     {sealed(entry+entry, pdf.CopyName), []string{"OFD", "PDF"}, verdict.Malformed},
-		"no original":          {sealed(entry[:bytes.LastIndexByte([]byte(entry[:len(entry)-2]), '\n')]+"]", pdf.CopyName), []string{"OFD"}, verdict.Malformed},
+		"no original": {
+			sealed(entry[:bytes.LastIndexByte([]byte(entry[:len(entry)-2]), '\n')]+"]", pdf.CopyName),
+			[]string{"OFD"},
+			verdict.Malformed,
+		},
 	} {
 		c.police().Formats = row.formats
 		v := c.verify(row.file)
@@ -147,12 +152,22 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 		result verdict.Result
 		code   verdict.Finding
 	}{
-		"as made":              {func(*world) {}, verdict.Valid, verdict.AnnotatedCopy},
-		"revoked":              {under(subjectKey(1), police, 1, statuslog.StatusRevoked), verdict.Invalid, verdict.CredentialRevoked},
-		"ended":                {func(w *world) { w.q.Now += 31 * day }, verdict.Invalid, verdict.CopyEnded},
-		"a type that it lacks": {func(w *world) { w.anchor(shanghai, "ca").CredentialTypes = []string{} }, verdict.Indeterminate, verdict.TypeNotGranted},
+		"as made": {func(*world) {}, verdict.Valid, verdict.AnnotatedCopy},
+		"revoked": {
+			under(subjectKey(1), police, 1, statuslog.StatusRevoked),
+			verdict.Invalid,
+			verdict.CredentialRevoked,
+		},
+		"ended": {func(w *world) { w.q.Now += 31 * day }, verdict.Invalid, verdict.CopyEnded},
+		"a type that it lacks": {
+			func(w *world) { w.anchor(shanghai, "ca").CredentialTypes = []string{} },
+			verdict.Indeterminate,
+			verdict.TypeNotGranted,
+		},
 		"a grant of PDF and HT1": {
-			func(w *world) { w.anchor(shanghai, "ca").Formats = []string{"HT1", "PDF"} }, verdict.Indeterminate, verdict.FormatNotGranted,
+			func(w *world) { w.anchor(shanghai, "ca").Formats = []string{"HT1", "PDF"} },
+			verdict.Indeterminate,
+			verdict.FormatNotGranted,
 		},
 		"the seal's maker reports its loss": {func(w *world) {
 			lost := statuslog.Event{Kind: statuslog.KindSeal, Status: statuslog.StatusRevoked, Effective: issued}
@@ -165,7 +180,9 @@ func TestCopyMakersFormsShareOneVerdict(t *testing.T) {
 		row.change(c.world)
 		for form, file := range all {
 			v := c.verify(file)
-			if v.Result != row.result || !v.Has(row.code) || (v.Result == verdict.Valid && v.Has(verdict.PrintedCopy) != (form == "printout")) {
+			if v.Result != row.result ||
+				!v.Has(row.code) ||
+				(v.Result == verdict.Valid && v.Has(verdict.PrintedCopy) != (form == "printout")) {
 				t.Errorf("%s, %s: verdict = %s %v, want %s %s", name, form, v.Result, v.Reasons, row.result, row.code)
 			}
 		}
@@ -199,6 +216,7 @@ func TestPrintoutMustAgreeWithItsIdentifier(t *testing.T) {
 	claims.Identifier = must(identifier.NewLicence(residence, cityHall, "20260001", 1)).Text()
 	claims.Authority = ""
 	if v := c.verify([]byte(must(qrcode.EncodeCopy(claims, keys().policeKey)))); !v.Has(verdict.IssuerNotEnrolled) {
-		t.Errorf("another authority's identifier alone: verdict = %s %v, want issuer-not-enrolled", v.Result, findingsOf(v))
+		t.Errorf("another authority's identifier alone: verdict = %s %v, want issuer-not-enrolled",
+			v.Result, findingsOf(v))
 	}
 }

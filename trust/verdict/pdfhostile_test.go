@@ -18,7 +18,13 @@ import (
 var pdfLayouts = []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams, pdfbuild.Hybrid}
 
 func policeSigning(place pdfbuild.Signature) pdftest.Signing {
-	return pdftest.Signing{Value: ofdtest.Value{Signer: ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey}, Time: issued}, Place: place}
+	return pdftest.Signing{
+		Value: ofdtest.Value{
+			Signer: ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey},
+			Time:   issued,
+		},
+		Place: place,
+	}
 }
 
 // affirmingPDF returns a world in which the police may seal PDFs and have affirmed every range of file. Only its form can then keep
@@ -59,7 +65,10 @@ func TestHostilePDFs(t *testing.T) {
 			}})
 		}
 		withPages := func(pages string) []byte {
-			return seal(blank, pdfbuild.Signature{Annotation: true, With: pdfbuild.Objects{pdfbuild.PagesObject: pages}})
+			return seal(blank, pdfbuild.Signature{
+				Annotation: true,
+				With:       pdfbuild.Objects{pdfbuild.PagesObject: pages},
+			})
 		}
 		good := pdftest.Seal(t, blank, policeSigning(pdfbuild.Signature{}))
 		edited := func(old, new string) []byte { // the last occurrence
@@ -71,17 +80,31 @@ func TestHostilePDFs(t *testing.T) {
 			want verdict.Finding // "": valid
 		}
 		all := map[string]hostile{
-			"untouched":                     {good.Data, ""},
-			"a broken stream of no concern": {seal(blank.Update(pdfbuild.Objects{pdfbuild.PictureObject: pdfbuild.Stream("/Filter/FlateDecode", "broken")}), pdfbuild.Signature{}), ""},
-			"a page tree with a circle":     {withPages("<</Type/Pages/Count 1/Kids[2 0 R 3 0 R 2 0 R]>>"), ""},
-			"a signature on no page":        {withPages("<</Type/Pages/Count 1/Kids[2 0 R]>>"), verdict.Unsigned},
-			"a wrong startxref":             {edited("startxref\n", "startxref\n9"), verdict.FileRewritten},
-			"cut short":                     {good.Data[:len(good.Data)-8], verdict.Malformed},
-			"encrypted":                     {edited("/Root", "/Encrypt 1 0 R/Root"), verdict.FileEncrypted},
-			"two /ByteRange entries":        {seal(blank, pdfbuild.Signature{Entries: "/ByteRange[0 1 2 3]"}), verdict.Malformed},
-			"two /Contents entries":         {seal(blank, pdfbuild.Signature{Entries: "/Contents<00>"}), verdict.Malformed},
-			"ranges that overlap":           {withRange(func(r *[4]int) { r[1] = r[2] + 1 }), verdict.FileRewritten},
-			"a gap that starts early":       {withRange(func(r *[4]int) { r[1]-- }), verdict.FileRewritten},
+			"untouched": {good.Data, ""},
+			"a broken stream of no concern": {
+				seal(
+					blank.Update(pdfbuild.Objects{
+						pdfbuild.PictureObject: pdfbuild.Stream("/Filter/FlateDecode", "broken"),
+					}),
+					pdfbuild.Signature{},
+				),
+				"",
+			},
+			"a page tree with a circle": {withPages("<</Type/Pages/Count 1/Kids[2 0 R 3 0 R 2 0 R]>>"), ""},
+			"a signature on no page":    {withPages("<</Type/Pages/Count 1/Kids[2 0 R]>>"), verdict.Unsigned},
+			"a wrong startxref":         {edited("startxref\n", "startxref\n9"), verdict.FileRewritten},
+			"cut short":                 {good.Data[:len(good.Data)-8], verdict.Malformed},
+			"encrypted":                 {edited("/Root", "/Encrypt 1 0 R/Root"), verdict.FileEncrypted},
+			"two /ByteRange entries": {
+				seal(blank, pdfbuild.Signature{Entries: "/ByteRange[0 1 2 3]"}),
+				verdict.Malformed,
+			},
+			"two /Contents entries": {
+				seal(blank, pdfbuild.Signature{Entries: "/Contents<00>"}),
+				verdict.Malformed,
+			},
+			"ranges that overlap":     {withRange(func(r *[4]int) { r[1] = r[2] + 1 }), verdict.FileRewritten},
+			"a gap that starts early": {withRange(func(r *[4]int) { r[1]-- }), verdict.FileRewritten},
 			"a gap that ends late": {withRange(func(r *[4]int) {
 				r[2]++
 				r[3]--
@@ -91,9 +114,17 @@ func TestHostilePDFs(t *testing.T) {
 				r[1]--
 			}), verdict.FileRewritten},
 			"a range without the trailer": {withRange(func(r *[4]int) { r[3] -= 20 }), verdict.FileRewritten},
-			"only text like a signature":  {blank.Update(pdfbuild.Objects{pdfbuild.ContentObject: pdfbuild.Stream("", "/ByteRange[0 9 11 5]/Contents<>")}).Data, verdict.Unsigned},
-			"another file is appended":    {slices.Concat(good.Data, blank.Data), verdict.ChangedAfterSealing},
-			"a broken update":             {slices.Concat(good.Data, []byte("startxref\n1\n%%EOF\n")), verdict.ChangedAfterSealing},
+			"only text like a signature": {
+				blank.Update(pdfbuild.Objects{
+					pdfbuild.ContentObject: pdfbuild.Stream("", "/ByteRange[0 9 11 5]/Contents<>"),
+				}).Data,
+				verdict.Unsigned,
+			},
+			"another file is appended": {slices.Concat(good.Data, blank.Data), verdict.ChangedAfterSealing},
+			"a broken update": {
+				slices.Concat(good.Data, []byte("startxref\n1\n%%EOF\n")),
+				verdict.ChangedAfterSealing,
+			},
 		}
 		if layout != pdfbuild.Table {
 			all["a damaged object stream"] = hostile{edited("/First", "/Burst"), verdict.Malformed}
@@ -108,8 +139,14 @@ func TestHostilePDFs(t *testing.T) {
 				"a stranger":     {Certificate: holderOf(keys().foreignLeaf), Key: keys().leafKey},
 				"another issuer": {Certificate: holderOf(keys().harbour), Key: keys().harbourKey},
 			} {
-				again := pdftest.Signing{Value: ofdtest.Value{Signer: by, Time: issued}, Place: pdfbuild.Signature{With: update}}
-				all["another "+name+", signed by "+who] = hostile{pdftest.Seal(t, good, again).Data, verdict.ChangedAfterSealing}
+				again := pdftest.Signing{
+					Value: ofdtest.Value{Signer: by, Time: issued},
+					Place: pdfbuild.Signature{With: update},
+				}
+				all["another "+name+", signed by "+who] = hostile{
+					pdftest.Seal(t, good, again).Data,
+					verdict.ChangedAfterSealing,
+				}
 			}
 		}
 		for name, c := range all {

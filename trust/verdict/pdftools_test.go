@@ -83,11 +83,19 @@ func TestPDFTools(t *testing.T) {
 	}
 	tier.Need(t, "javac")
 	dir := workshop(t.TempDir())
-	dir.run(t, "java", "-cp", strings.Join(jars, ":"), must(filepath.Abs("testdata/SignPDF.java")), fmt.Sprint(int64(issued)))
+	dir.run(
+		t, "java", "-cp", strings.Join(jars, ":"), must(filepath.Abs("testdata/SignPDF.java")),
+		fmt.Sprint(int64(issued)),
+	)
 	dir.write(t, "update.js", []byte(updateScript))
 
 	for _, algorithm := range []string{"SM2", "RSA"} {
-		for shape, want := range map[string]codes{"plain": nil, "direct": nil, "twice": nil, "stamped": {verdict.TimeStamped}} {
+		for shape, want := range map[string]codes{
+			"plain":   nil,
+			"direct":  nil,
+			"twice":   nil,
+			"stamped": {verdict.TimeStamped},
+		} {
 			name := algorithm + "-" + shape + ".pdf"
 			t.Run(name, func(t *testing.T) {
 				w := dir.world(t, algorithm, name)
@@ -118,7 +126,10 @@ func TestPDFTools(t *testing.T) {
 		}
 	})
 
-	worlds := map[string]*world{"SM2-stamped.pdf": dir.world(t, "SM2", "SM2-stamped.pdf"), "RSA-twice.pdf": dir.world(t, "RSA", "RSA-twice.pdf")}
+	worlds := map[string]*world{
+		"SM2-stamped.pdf": dir.world(t, "SM2", "SM2-stamped.pdf"),
+		"RSA-twice.pdf":   dir.world(t, "RSA", "RSA-twice.pdf"),
+	}
 	for _, layout := range pdfLayouts {
 		name := fmt.Sprintf("own-%d.pdf", layout)
 		signing := policeSigning(pdfbuild.Signature{Annotation: layout == pdfbuild.Streams})

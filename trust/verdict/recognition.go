@@ -69,7 +69,10 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 	v.Basis = ""
 	v.Evidence.NationalList = view.National.Sequence
 	if found.Several {
-		v.report(SeveralCredentials, "two scans have run together, or the keyboard has changed one; clear the field and scan once")
+		v.report(
+			SeveralCredentials,
+			"two scans have run together, or the keyboard has changed one; clear the field and scan once",
+		)
 		return v.conclude()
 	}
 	code := CodeAmbiguous
@@ -77,7 +80,8 @@ func recognized(view *registry.View, err error, in Input) *Verdict {
 		code = whyUnsent(home)
 		found.Candidates = []pattern.Candidate{home}
 		if p := listedProvince(view, home.Province); in.Offline && code == CodeNotServed && p != nil && p.List == nil {
-			code = whyUnsent(pattern.Candidate{Pattern: home.Pattern, Served: true}) // the pack does not cover the province
+			// the pack does not cover the province
+			code = whyUnsent(pattern.Candidate{Pattern: home.Pattern, Served: true})
 		}
 		v.pass(StepStructure)
 	}

@@ -33,7 +33,15 @@ const (
 )
 
 func shape(id, start string, least, most int, a pattern.Alphabet, kind pattern.Kind) pattern.Pattern {
-	return pattern.Pattern{ID: id, Name: "码 " + id, Start: start, MinLength: least, MaxLength: most, Alphabet: a, Kind: kind}
+	return pattern.Pattern{
+		ID:        id,
+		Name:      "码 " + id,
+		Start:     start,
+		MinLength: least,
+		MaxLength: most,
+		Alphabet:  a,
+		Kind:      kind,
+	}
 }
 
 // grantStart grants a start, unless the province has it already.
@@ -109,16 +117,28 @@ var scanRows = map[string]struct {
 	sentTo trust.Province
 	among  int // candidates
 }{
-	"an app's code":        {appCode, nil, verdict.CodeNeedsHome, shanghai, 1},
-	"from a scanner":       {"]Q1" + appCode + "\r\n", nil, verdict.CodeNeedsHome, shanghai, 1},
-	"in a photo":           {photoOf(appCode), nil, verdict.CodeNeedsHome, shanghai, 1},
-	"in a photo's base64":  {base64.StdEncoding.EncodeToString([]byte(photoOf(appCode))), nil, verdict.CodeNeedsHome, shanghai, 1},
+	"an app's code":  {appCode, nil, verdict.CodeNeedsHome, shanghai, 1},
+	"from a scanner": {"]Q1" + appCode + "\r\n", nil, verdict.CodeNeedsHome, shanghai, 1},
+	"in a photo":     {photoOf(appCode), nil, verdict.CodeNeedsHome, shanghai, 1},
+	"in a photo's base64": {
+		base64.StdEncoding.EncodeToString([]byte(photoOf(appCode))),
+		nil,
+		verdict.CodeNeedsHome,
+		shanghai,
+		1,
+	},
 	"beside a shop's":      {photoOf(shopCode, appCode), nil, verdict.CodeNeedsHome, shanghai, 1},
 	"beside another's":     {photoOf(number, appCode), nil, verdict.SeveralCodes, "", 0},
 	"beside a wrapped HT1": {photoOf("xHT1:"+secret, appCode), nil, verdict.SeveralCodes, "", 0},
 	"two shops'":           {photoOf(shopCode, shopCode+"2"), nil, verdict.SeveralCodes, "", 0},
 	"a bare number":        {number, nil, verdict.CodeAmbiguous, "", 1},
-	"a payment code":       {"289000000000000017", func(w *world) { w.q.Pattern = "any" }, verdict.CodeAmbiguous, "", 1},
+	"a payment code": {
+		"289000000000000017",
+		func(w *world) { w.q.Pattern = "any" },
+		verdict.CodeAmbiguous,
+		"",
+		1,
+	},
 	"a start of digits": {number, func(w *world) {
 		w.serve(shanghai, shape("digits", number[:4], 12, 12, pattern.Digits, pattern.Live))
 		w.lists[zhejiang].Codes[0].MinLength = 20
@@ -149,21 +169,48 @@ var scanRows = map[string]struct {
 		shareStart(w)
 		endShanghai(w, national.Suspended)
 	}, verdict.CodeAmbiguous, "", 2},
-	"a silent rival":       {number, func(w *world) { w.grantStart(shanghai, "", pattern.Live) }, verdict.CodeAmbiguous, "", 2},
+	"a silent rival": {
+		number,
+		func(w *world) { w.grantStart(shanghai, "", pattern.Live) },
+		verdict.CodeAmbiguous,
+		"",
+		2,
+	},
 	"two numbers in a row": {number + "111111222222", shareNumbers, verdict.CodeAmbiguous, "", 2},
 	"a ministry's shape too": {number, func(w *world) {
-		w.national.OutsideCodes = []pattern.Outside{{Pattern: shape("m", "", 12, 12, pattern.Digits, pattern.Live), App: "官方应用"}}
+		w.national.OutsideCodes = []pattern.Outside{{
+			Pattern: shape("m", "", 12, 12, pattern.Digits, pattern.Live),
+			App:     "官方应用",
+		}}
 	}, verdict.CodeAmbiguous, "", 2},
 	"a ministry's": {"https://m.example/" + secret, func(w *world) {
-		w.national.OutsideCodes = []pattern.Outside{{Pattern: shape("m", "https://m.example/", 20, 90, pattern.Hex, pattern.Live), App: "官方应用"}}
+		w.national.OutsideCodes = []pattern.Outside{{
+			Pattern: shape("m", "https://m.example/", 20, 90, pattern.Hex, pattern.Live),
+			App:     "官方应用",
+		}}
 	}, verdict.CodeNeedsApp, "", 1},
 
 	"an over-claim": {appCode, func(w *world) {
-		w.lists[zhejiang].Codes = append(w.lists[zhejiang].Codes, shape("taken", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
+		w.lists[zhejiang].Codes = append(
+			w.lists[zhejiang].Codes,
+			shape("taken", appStart+"5", 30, 50, pattern.Hex, pattern.Live),
+		)
 	}, verdict.CodeNeedsHome, shanghai, 1},
-	"live, granted as printed": {appCode, func(w *world) { w.province(shanghai).CodeStarts[0].Kind = pattern.Printed }, verdict.CodeNotServed, "", 1},
-	"an unlisted length":       {appCode + "0", nil, verdict.CodeNotServed, "", 1},
-	"suspended":                {appCode, func(w *world) { endShanghai(w, national.Suspended) }, verdict.CodeNotServed, "", 1},
+	"live, granted as printed": {
+		appCode,
+		func(w *world) { w.province(shanghai).CodeStarts[0].Kind = pattern.Printed },
+		verdict.CodeNotServed,
+		"",
+		1,
+	},
+	"an unlisted length": {appCode + "0", nil, verdict.CodeNotServed, "", 1},
+	"suspended": {
+		appCode,
+		func(w *world) { endShanghai(w, national.Suspended) },
+		verdict.CodeNotServed,
+		"",
+		1,
+	},
 	"withdrawn": {appCode, func(w *world) {
 		endShanghai(w, national.Withdrawn)
 		w.province(shanghai).LastHead = &national.HeadRef{Epoch: 1, Sequence: 5, Digest: trust.Digest{1}}
@@ -184,23 +231,41 @@ var scanRows = map[string]struct {
 		w.serve(zhejiang, shape("longer", appStart+"5", 30, 50, pattern.Hex, pattern.Live))
 		w.lists[shanghai].Codes[0].Kind = pattern.Printed
 	}, verdict.CodePrinted, zhejiang, 1},
-	"a greedy printed pattern": {appCode, func(w *world) { w.lists[zhejiang].Codes[0].Kind = pattern.Printed }, verdict.CodeNeedsHome, shanghai, 1},
+	"a greedy printed pattern": {
+		appCode,
+		func(w *world) { w.lists[zhejiang].Codes[0].Kind = pattern.Printed },
+		verdict.CodeNeedsHome,
+		shanghai,
+		1,
+	},
 
-	"a longer host":         {"https://app.sh.example.cn/" + secret, nil, verdict.NotACredential, "", 0},
-	"a user name":           {"https://app.sh.example@evil.example/" + secret, nil, verdict.NotACredential, "", 0},
-	"a Cyrillic letter":     {"https://аpp.sh.example/" + secret, nil, verdict.NotACredential, "", 0},
-	"without TLS":           {"http://app.sh.example/" + secret, nil, verdict.NotACredential, "", 0},
-	"Caps Lock":             {strings.ToUpper(appCode), nil, verdict.NotACredential, "", 0},
-	"an input method":       {"https：、、app。sh。example、" + secret, nil, verdict.NotAQRPayload, "", 0},
-	"scanned twice":         {appCode + appCode, loosen, verdict.SeveralCredentials, "", 0},
-	"a number twice":        {number + number, nil, verdict.SeveralCredentials, "", 0},
-	"after a number":        {number + appCode, nil, verdict.SeveralCredentials, "", 0},
-	"before an address":     {appCode + "https://other.example/1", loosen, verdict.SeveralCredentials, "", 0},
-	"before a credential":   {appCode + "HT1:ABC", loosen, verdict.NotACredential, "", 0},
-	"a damaged HT1":         {"ht1:" + secret, nil, verdict.BadBase45, "", 0},
-	"HT1 after a key":       {"xHT1:" + secret, nil, verdict.NotAQRPayload, "", 0},
-	"HT1 in base64":         {base64.StdEncoding.EncodeToString([]byte("HT1:" + secret)), nil, verdict.BadBase45, "", 0},
-	"a JWT":                 {"eyJhbGciOiJub25lIn0." + strings.Repeat("e30", pattern.MaxBare) + "." + secret + "~", nil, verdict.NotAQRPayload, "", 0},
+	"a longer host":       {"https://app.sh.example.cn/" + secret, nil, verdict.NotACredential, "", 0},
+	"a user name":         {"https://app.sh.example@evil.example/" + secret, nil, verdict.NotACredential, "", 0},
+	"a Cyrillic letter":   {"https://аpp.sh.example/" + secret, nil, verdict.NotACredential, "", 0},
+	"without TLS":         {"http://app.sh.example/" + secret, nil, verdict.NotACredential, "", 0},
+	"Caps Lock":           {strings.ToUpper(appCode), nil, verdict.NotACredential, "", 0},
+	"an input method":     {"https：、、app。sh。example、" + secret, nil, verdict.NotAQRPayload, "", 0},
+	"scanned twice":       {appCode + appCode, loosen, verdict.SeveralCredentials, "", 0},
+	"a number twice":      {number + number, nil, verdict.SeveralCredentials, "", 0},
+	"after a number":      {number + appCode, nil, verdict.SeveralCredentials, "", 0},
+	"before an address":   {appCode + "https://other.example/1", loosen, verdict.SeveralCredentials, "", 0},
+	"before a credential": {appCode + "HT1:ABC", loosen, verdict.NotACredential, "", 0},
+	"a damaged HT1":       {"ht1:" + secret, nil, verdict.BadBase45, "", 0},
+	"HT1 after a key":     {"xHT1:" + secret, nil, verdict.NotAQRPayload, "", 0},
+	"HT1 in base64": {
+		base64.StdEncoding.EncodeToString([]byte("HT1:" + secret)),
+		nil,
+		verdict.BadBase45,
+		"",
+		0,
+	},
+	"a JWT": {
+		"eyJhbGciOiJub25lIn0." + strings.Repeat("e30", pattern.MaxBare) + "." + secret + "~",
+		nil,
+		verdict.NotAQRPayload,
+		"",
+		0,
+	},
 	"JSON":                  {`{"a":"` + secret + `"}`, nil, verdict.NotACredential, "", 0},
 	"without national list": {appCode, func(w *world) { w.noNational = true }, verdict.NotACredential, "", 0},
 }
@@ -212,21 +277,35 @@ func TestRecognition(t *testing.T) {
 			r.change(w)
 		}
 		v, sent := w.scan(r.input)
-		if !slices.Equal(findingsOf(v), codes{r.code}) || sent.Home.Province != r.sentTo || len(v.Candidates) != r.among {
-			t.Errorf("%s: %v with candidates %v, sent to %q; want %s with %d, sent to %q", name, findingsOf(v), v.Candidates, sent.Home.Province, r.code, r.among, r.sentTo)
+		if !slices.Equal(findingsOf(v), codes{r.code}) ||
+			sent.Home.Province != r.sentTo ||
+			len(v.Candidates) != r.among {
+			t.Errorf("%s: %v with candidates %v, sent to %q; want %s with %d, sent to %q",
+				name, findingsOf(v), v.Candidates, sent.Home.Province, r.code, r.among, r.sentTo)
 		}
 		want := map[bool]verdict.Result{true: verdict.Indeterminate, false: verdict.NotRead}[r.among > 0]
 		if v.Result != want {
 			t.Errorf("%s: result %s, want %s", name, v.Result, want)
 		}
-		if r.sentTo != "" && (!sent.Home.Pattern.Fits(sent.Code.Text()) || (sent.Home.Pattern.Kind == pattern.Printed) != (r.code == verdict.CodePrinted)) {
+		if r.sentTo != "" &&
+			(!sent.Home.Pattern.Fits(sent.Code.Text()) ||
+				(sent.Home.Pattern.Kind == pattern.Printed) != (r.code == verdict.CodePrinted)) {
 			t.Errorf("%s: sent as %+v, which does not fit %s", name, sent.Home.Pattern, r.code)
 		}
-		shown := fmt.Sprintf("%s %s %v %+v %#v", must(json.Marshal(v)), must(json.Marshal([]any{receipt.New(zhejiang, "1", v), sent})), sent, sent.Home, sent)
+		shown := fmt.Sprintf(
+			"%s %s %v %+v %#v",
+			must(json.Marshal(v)),
+			must(json.Marshal([]any{receipt.New(zhejiang, "1", v), sent})),
+			sent,
+			sent.Home,
+			sent,
+		)
 		if r.sentTo == "" {
 			shown = string(must(json.Marshal(v)))
 		}
-		if strings.Contains(strings.ToLower(shown), strings.ToLower(secret)) || strings.Contains(shown, number) || v.Credential != nil {
+		if strings.Contains(strings.ToLower(shown), strings.ToLower(secret)) ||
+			strings.Contains(shown, number) ||
+			v.Credential != nil {
 			t.Errorf("%s: the code or its digest is shown: %s", name, shown)
 		}
 	}

@@ -38,7 +38,13 @@ var statusOfFinding = map[Finding]string{
 
 // InForce reports whether a licence of province p is in force now, by the rule of a verdict's steps 7 and 8. p must have a trust list
 // that counts. It uses in.Now, in.SubjectKeys and in.Budget. The error says why the log could not be read.
-func InForce(view *registry.View, status registry.StatusReader, p *registry.Province, r Record, in Input) (RecordStatus, error) {
+func InForce(
+	view *registry.View,
+	status registry.StatusReader,
+	p *registry.Province,
+	r Record,
+	in Input,
+) (RecordStatus, error) {
 	log, err := view.Log(status, p.Code, in.Now, in.Budget)
 	if err != nil {
 		return RecordStatus{}, err
@@ -55,7 +61,9 @@ func InForce(view *registry.View, status registry.StatusReader, p *registry.Prov
 		l.face = append(l.face, credential.Claim{Name: name, Value: value})
 	}
 	issues := func(a *list.Anchored) bool { return a.IssuesType(l.credentialType) }
-	l.unlinked = r.Unlinked && (!l.unlisted || list.First(p.List.Select(list.ByType(l.credentialType)).Anchors(), issues) != nil) // or nobody can log a status
+	// or nobody can log a status
+	l.unlinked = r.Unlinked &&
+		(!l.unlisted || list.First(p.List.Select(list.ByType(l.credentialType)).Anchors(), issues) != nil)
 
 	j := &judgement{view: view, status: status, in: in, validAt: log.Now}
 	v := newVerdict(in)
@@ -63,7 +71,9 @@ func InForce(view *registry.View, status registry.StatusReader, p *registry.Prov
 	j.inForce(v, p, l)
 	if l.unlisted { // any issuer of the type may be the one
 		for _, heartbeat := range view.Overdue(p) {
-			if list.First(p.List.Select(list.ByAuthority(heartbeat.Authority)).Anchors(), func(a *list.Anchored) bool { return a.Authority == heartbeat.Authority && issues(a) }) != nil {
+			if list.First(p.List.Select(list.ByAuthority(heartbeat.Authority)).Anchors(), func(a *list.Anchored) bool {
+				return a.Authority == heartbeat.Authority && issues(a)
+			}) != nil {
 				j.judgeHeartbeat(v, &log, heartbeat)
 			}
 		}
@@ -77,9 +87,14 @@ func InForce(view *registry.View, status registry.StatusReader, p *registry.Prov
 	} else if v.Evidence.Log.Position != nil {
 		found.Status = query.Active
 	}
-	gravity := []string{"", query.Active, query.Unknown, query.NotYetValid, query.Suspended, query.Expired, query.Revoked}
+	gravity := []string{
+		"", query.Active, query.Unknown, query.NotYetValid, query.Suspended, query.Expired, query.Revoked,
+	}
 	for _, reason := range v.Reasons {
-		word := map[Outcome]string{Unknown: query.Unknown, Failed: cmp.Or(statusOfFinding[reason.Finding], query.Revoked)}[reason.Outcome]
+		word := map[Outcome]string{
+			Unknown: query.Unknown,
+			Failed:  cmp.Or(statusOfFinding[reason.Finding], query.Revoked),
+		}[reason.Outcome]
 		if slices.Index(gravity, word) > slices.Index(gravity, found.Status) {
 			found = RecordStatus{word, reason.Finding}
 		}
@@ -92,7 +107,8 @@ func (s RecordStatus) With(stored string) string {
 	switch {
 	case query.NotInForce(s.Status):
 		return s.Status
-	case s.Status == query.Active && (stored == query.Suspended || stored == query.Revoked): // one of the two is outdated
+	case s.Status == query.Active && (stored == query.Suspended || stored == query.Revoked):
+		// one of the two is outdated
 		return query.Unknown
 	case query.NotInForce(stored):
 		return stored

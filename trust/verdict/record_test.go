@@ -22,8 +22,17 @@ func TestOnlyTheSoleIssuerLiftsTheSuspensionOfANumber(t *testing.T) {
 		w.anchor(shanghai, "second").CredentialTypes = []string{health}
 		w.lists[shanghai].SubjectKeyDigest = one.Digest()
 		w.q.SubjectKeys = heldKeys{one}
-		w.say(shanghai, police, 1, statuslog.Event{Subject: number, Status: statuslog.StatusSuspended, Effective: issued})
-		w.say(shanghai, lifter, 2, statuslog.Event{Subject: number, Status: statuslog.StatusValid, Effective: issued + 1, SourceCode: statement.SourceCode(1)})
+		w.say(shanghai, police, 1, statuslog.Event{
+			Subject:   number,
+			Status:    statuslog.StatusSuspended,
+			Effective: issued,
+		})
+		w.say(shanghai, lifter, 2, statuslog.Event{
+			Subject:    number,
+			Status:     statuslog.StatusValid,
+			Effective:  issued + 1,
+			SourceCode: statement.SourceCode(1),
+		})
 		view := w.view()
 		got := must(verdict.InForce(view, &w.log, view.Provinces[shanghai], record, w.q)).With(query.Active)
 		if got != want {

@@ -14,14 +14,25 @@ import (
 func sameKey(w *world, from, until trust.Time) *list.Anchor {
 	k := keys()
 	a := double(w, "twice", police)
-	a.Certificate = must(certs.Issue(rand.Reader, certs.Template{CommonName: "police", NotBefore: from, NotAfter: until}, k.policeKey.Public(), k.root, k.rootKey))
+	a.Certificate = must(certs.Issue(
+		rand.Reader,
+		certs.Template{CommonName: "police", NotBefore: from, NotAfter: until},
+		k.policeKey.Public(),
+		k.root,
+		k.rootKey,
+	))
 	a.Since = from
 	w.c.Anchor = ""
 	return a
 }
 
 func endCertificate(w *world, der []byte, s statuslog.Status, at trust.Time) {
-	w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(der), Status: s, Effective: at})
+	w.say(shanghai, police, 0, statuslog.Event{
+		Kind:      statuslog.KindCertificate,
+		Subject:   certificateSubject(der),
+		Status:    s,
+		Effective: at,
+	})
 }
 
 var renewalRows = []row{

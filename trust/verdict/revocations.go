@@ -42,10 +42,16 @@ var sameKeyCodes = signingCodes{
 // statements yields the states of c, with their events, according to the national list, the authorities of use and the CRLs. Each source is
 // folded alone, so that none can correct or lift another's. As in the log, a possible theft in the national list applies to any
 // requested time.
-func (j *judgement) statements(v *Verdict, use *keyUse, c *certs.Certificate) iter.Seq2[[]statuslog.Entry, statuslog.State] {
+func (j *judgement) statements(
+	v *Verdict,
+	use *keyUse,
+	c *certs.Certificate,
+) iter.Seq2[[]statuslog.Entry, statuslog.State] {
 	return func(yield func([]statuslog.Entry, statuslog.State) bool) {
 		r, listed := j.view.National.Revocation(c)
-		if listed && (r.Since <= j.validAt || r.Reason.MayBeTheft()) && !yield(nil, statuslog.State{Status: revocation.StatusOf(r.Reason), Since: r.Since}) {
+		if listed &&
+			(r.Since <= j.validAt || r.Reason.MayBeTheft()) &&
+			!yield(nil, statuslog.State{Status: revocation.StatusOf(r.Reason), Since: r.Since}) {
 			return
 		}
 		subject := statuslog.CertificateSubject(c.Issuer(), c.SerialDER)
@@ -62,7 +68,12 @@ func (j *judgement) statements(v *Verdict, use *keyUse, c *certs.Certificate) it
 }
 
 // statement returns one authority's events about a certificate, and their state. It reports in v if they cannot be read.
-func (j *judgement) statement(v *Verdict, use *keyUse, subject trust.Subject, authority string) ([]statuslog.Entry, statuslog.State) {
+func (j *judgement) statement(
+	v *Verdict,
+	use *keyUse,
+	subject trust.Subject,
+	authority string,
+) ([]statuslog.Entry, statuslog.State) {
 	if !use.logOpen {
 		return nil, statuslog.State{}
 	}
@@ -84,7 +95,8 @@ func otherAuthorities(use *keyUse, c registry.ListedCertificate) (others []strin
 	}
 	all, err := use.log.Events("", statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER))
 	for _, authority := range c.Authorities {
-		spoke := err != nil || slices.ContainsFunc(all, func(e statuslog.Entry) bool { return e.Authority == authority })
+		spoke := err != nil ||
+			slices.ContainsFunc(all, func(e statuslog.Entry) bool { return e.Authority == authority })
 		if spoke && !slices.Contains(use.authorities, authority) {
 			others = append(others, authority)
 		}

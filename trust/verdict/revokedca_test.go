@@ -63,19 +63,47 @@ func makerCAs(revokeNamesake bool) func(*world) {
 		other.ID = "third"
 		other.Certificate = namesake.Raw
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, other)
-		w.rootRevokes(map[bool]*certs.Certificate{false: k.ca, true: namesake}[revokeNamesake], certs.CACompromise, grant-day)
+		w.rootRevokes(
+			map[bool]*certs.Certificate{false: k.ca, true: namesake}[revokeNamesake],
+			certs.CACompromise,
+			grant-day,
+		)
 	}
 }
 
 var revokedCARows = []row{
 	{"before the issue", underRevokedCA(certs.Superseded, issued), verdict.Invalid, codes{verdict.CertificateRevoked}},
-	{"superseded after the issue", underRevokedCA(certs.Superseded, issued+1), verdict.Valid, codes{verdict.CertificateRevokedLater}},
-	{"without a reason after the issue", underRevokedCA(certs.Unspecified, issued+1), verdict.Indeterminate, codes{verdict.CertificateRevokedUnproven}},
-	{"stolen after the requested time", underRevokedCA(certs.CACompromise, now-10, func(w *world) { w.q.ValidAt = now - 100 }),
-		verdict.Indeterminate, codes{verdict.CertificateRevokedUnproven}},
-	{"superseded after the requested time", underRevokedCA(certs.Superseded, now-10, func(w *world) { w.q.ValidAt = now - 100 }), verdict.Valid, nil},
+	{
+		"superseded after the issue",
+		underRevokedCA(certs.Superseded, issued+1),
+		verdict.Valid,
+		codes{verdict.CertificateRevokedLater},
+	},
+	{
+		"without a reason after the issue",
+		underRevokedCA(certs.Unspecified, issued+1),
+		verdict.Indeterminate,
+		codes{verdict.CertificateRevokedUnproven},
+	},
+	{
+		"stolen after the requested time",
+		underRevokedCA(certs.CACompromise, now-10, func(w *world) { w.q.ValidAt = now - 100 }),
+		verdict.Indeterminate,
+		codes{verdict.CertificateRevokedUnproven},
+	},
+	{
+		"superseded after the requested time",
+		underRevokedCA(certs.Superseded, now-10, func(w *world) { w.q.ValidAt = now - 100 }),
+		verdict.Valid,
+		nil,
+	},
 	{"on hold", underRevokedCA(certs.CertificateHold, issued), verdict.Invalid, codes{verdict.CertificateSuspended}},
-	{"on hold after the issue", underRevokedCA(certs.CertificateHold, issued+1), verdict.Indeterminate, codes{verdict.CertificateSuspendedLater}},
+	{
+		"on hold after the issue",
+		underRevokedCA(certs.CertificateHold, issued+1),
+		verdict.Indeterminate,
+		codes{verdict.CertificateSuspendedLater},
+	},
 	{"the province's log calls it valid", underRevokedCA(certs.CertificateHold, issued, func(w *world) {
 		lift := certificateEvent(keys().ca.Raw)
 		lift.Status = statuslog.StatusValid
@@ -96,9 +124,19 @@ var revokedCARows = []row{
 	},
 		verdict.Invalid, codes{verdict.CertificateRevoked}},
 	{"superseded by a certificate for the same key", replacedCA(certs.Superseded), verdict.Valid, nil},
-	{"stolen, with another certificate for the same key", replacedCA(certs.CACompromise), verdict.Invalid, codes{verdict.CertificateRevoked}},
+	{
+		"stolen, with another certificate for the same key",
+		replacedCA(certs.CACompromise),
+		verdict.Invalid,
+		codes{verdict.CertificateRevoked},
+	},
 
-	{"above the seal maker", makerUnderRevokedCA(certs.Superseded, grant), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
+	{
+		"above the seal maker",
+		makerUnderRevokedCA(certs.Superseded, grant),
+		verdict.Invalid,
+		codes{verdict.SealMakerRevoked, verdict.StatusNotPublished},
+	},
 	{"above the seal maker, by a CRL in the province's log", func(w *world) {
 		makerUnderCA(w)
 		revocation := certificateEvent(keys().ca.Raw)
@@ -106,13 +144,30 @@ var revokedCARows = []row{
 		revocation.Effective = grant
 		w.say(shanghai, statuslog.CRLAuthority, 0, revocation)
 	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
-	{"above the seal maker, on hold", makerUnderRevokedCA(certs.CertificateHold, issued), verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
-	{"above the seal maker, after the seal was made", makerUnderRevokedCA(certs.Superseded, grant+1), verdict.Valid, codes{verdict.StatusNotPublished}},
-	{"the CA that is listed for seal makers", makerCAs(false), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
+	{
+		"above the seal maker, on hold",
+		makerUnderRevokedCA(certs.CertificateHold, issued),
+		verdict.Indeterminate,
+		codes{verdict.SealUndecided, verdict.StatusNotPublished},
+	},
+	{
+		"above the seal maker, after the seal was made",
+		makerUnderRevokedCA(certs.Superseded, grant+1),
+		verdict.Valid,
+		codes{verdict.StatusNotPublished},
+	},
+	{
+		"the CA that is listed for seal makers",
+		makerCAs(false),
+		verdict.Invalid,
+		codes{verdict.SealMakerRevoked, verdict.StatusNotPublished},
+	},
 	{"a namesake of that CA", makerCAs(true), verdict.Valid, codes{verdict.StatusNotPublished}},
 	{"above the time stamper", func(w *world) {
 		k := keys()
-		c := certify("stamper", k.harbourKey, k.ca, k.caKey, func(t *certs.Template) { t.ExtendedKeyUsage = []string{certs.TimeStamping} })
+		c := certify("stamper", k.harbourKey, k.ca, k.caKey, func(t *certs.Template) {
+			t.ExtendedKeyUsage = []string{certs.TimeStamping}
+		})
 		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.By.Certificate = c })(w)
 		w.anchor(shanghai, "stamper").Certificate = c.Raw
 		if !w.judge().Has(verdict.TimeStamped) {

@@ -89,21 +89,30 @@ func checkConsistent(t *testing.T, v *verdict.Verdict) {
 			worst = verdict.Unread
 		case c.Outcome == verdict.Failed:
 			worst = verdict.Failed
-		case c.Outcome != verdict.Passed && worst == verdict.Passed && (c.Step != verdict.StepFormat || c.Outcome != verdict.Skipped):
+		case c.Outcome != verdict.Passed &&
+			worst == verdict.Passed &&
+			(c.Step != verdict.StepFormat || c.Outcome != verdict.Skipped):
 			worst = verdict.Unknown
 		}
 		if c.Step == verdict.StepStructure && c.Outcome == verdict.Failed {
 			t.Error("what was not read was called bad")
 		}
-		if (c.Outcome == verdict.Failed || c.Outcome == verdict.Unread || c.Outcome == verdict.Unknown) && c.Code == "" {
+		if (c.Outcome == verdict.Failed || c.Outcome == verdict.Unread || c.Outcome == verdict.Unknown) &&
+			c.Code == "" {
 			t.Errorf("step %s ended %s without a code", c.Name, c.Outcome)
 		}
 	}
-	want := map[verdict.Outcome]verdict.Result{verdict.Passed: verdict.Valid, verdict.Unknown: verdict.Indeterminate, verdict.Failed: verdict.Invalid, verdict.Unread: verdict.NotRead}[worst]
+	want := map[verdict.Outcome]verdict.Result{
+		verdict.Passed:  verdict.Valid,
+		verdict.Unknown: verdict.Indeterminate,
+		verdict.Failed:  verdict.Invalid,
+		verdict.Unread:  verdict.NotRead,
+	}[worst]
 	if v.Result != want {
 		t.Errorf("result %s from checks %v, want %s", v.Result, v.Checks, want)
 	}
-	if (v.Has(verdict.IssuerNotEnrolled) && v.Issuer == nil && v.Claimed == nil) || (v.Claimed != nil && v.Issuer != nil) {
+	if (v.Has(verdict.IssuerNotEnrolled) && v.Issuer == nil && v.Claimed == nil) ||
+		(v.Claimed != nil && v.Issuer != nil) {
 		t.Errorf("issuer %v and claimed %v with the reasons %v", v.Issuer, v.Claimed, findingsOf(v))
 	}
 	for _, reason := range v.Reasons {
@@ -173,7 +182,11 @@ func TestStepOutcomes(t *testing.T) {
 	}{
 		{"forged", func(w *world) { w.c.Signature[0] ^= 1 }, []verdict.Outcome{p, f, s, s, s, s, s, s, p}},
 		{"unknown issuer", func(w *world) { w.c.Anchor = "nobody" }, []verdict.Outcome{p, u, s, s, s, s, s, s, p}},
-		{"carried certificate not listed", func(w *world) { w.carry(keys().unlisted) }, []verdict.Outcome{p, u, s, s, s, s, s, s, p}},
+		{
+			"carried certificate not listed",
+			func(w *world) { w.carry(keys().unlisted) },
+			[]verdict.Outcome{p, u, s, s, s, s, s, s, p},
+		},
 		{"presentation", func(w *world) {
 			w.c.Presentation = true
 			w.c.Issued = now
@@ -207,7 +220,12 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 		want   verdict.Finding
 	}{
 		{"none", func(*world) {}, verdict.StepGrant, ""},
-		{"a note", func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }, verdict.StepStatus, verdict.StatusNotPublished},
+		{
+			"a note",
+			func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} },
+			verdict.StepStatus,
+			verdict.StatusNotPublished,
+		},
 		{"two failures", func(w *world) {
 			w.police().Formats = []string{"OFD"}
 			w.c.Type = "x"
@@ -241,8 +259,12 @@ func TestCheckNamesTheFirstWorstFinding(t *testing.T) {
 func TestOutcomeOfAStep(t *testing.T) {
 	v := newWorld(t).judge()
 	for step, want := range map[verdict.Step]verdict.Outcome{
-		0: verdict.Skipped, -1: verdict.Skipped, 10: verdict.Skipped,
-		verdict.StepStructure: verdict.Passed, verdict.StepFormat: verdict.Skipped, verdict.StepFreshness: verdict.Passed,
+		0:                     verdict.Skipped,
+		-1:                    verdict.Skipped,
+		10:                    verdict.Skipped,
+		verdict.StepStructure: verdict.Passed,
+		verdict.StepFormat:    verdict.Skipped,
+		verdict.StepFreshness: verdict.Passed,
 	} {
 		if got := v.Outcome(step); got != want {
 			t.Errorf("Outcome(%d) = %s, want %s", step, got, want)

@@ -17,7 +17,11 @@ func (j *judgement) judgeSeals(v *Verdict, s *signer) {
 // judgeNamedMakers judges the makers of seals that a copy only names: that of its original, and that of a printout.
 func (j *judgement) judgeNamedMakers(v *Verdict, s *signer) {
 	for _, seal := range j.cred.Seals {
-		status, detail := j.partyStatus(s, credential.KeyUse{Part: credential.MadeSeal, Certificate: seal.Maker, At: seal.Made})
+		status, detail := j.partyStatus(s, credential.KeyUse{
+			Part:        credential.MadeSeal,
+			Certificate: seal.Maker,
+			At:          seal.Made,
+		})
 		if code := status.OfMaker(); code != "" {
 			v.report(Finding(code), detail)
 		}

@@ -100,14 +100,22 @@ func plain(*sealing) {}
 // sealedValue is a signature in the form of GB/T 38540 by somebody else, with a seal of the same maker for that signer.
 func sealedValue(w *world, signer *certs.Certificate, key *sm2sig.PrivateKey, seal ofdtest.Seal) ofdtest.Value {
 	seal.Signers = [][]byte{signer.Raw}
-	return ofdtest.Value{Form: ofdtest.V4, Signer: ofdtest.Holder{Certificate: signer, Key: key}, Seal: seal.Make(w.t), Time: issued}
+	return ofdtest.Value{
+		Form:   ofdtest.V4,
+		Signer: ofdtest.Holder{Certificate: signer, Key: key},
+		Seal:   seal.Make(w.t),
+		Time:   issued,
+	}
 }
 
 // aboutMaker logs a status for the seal maker's certificate.
 func (w *world) aboutMaker(status statuslog.Status, at trust.Time) {
 	c := holderOf(keys().second)
 	key := subjectOf{shanghai, statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER)}
-	w.log.entries[key] = append(w.log.entries[key], statuslog.Entry{Authority: cityHall, Event: statuslog.Event{Kind: statuslog.KindCertificate, Status: status, Effective: at}})
+	w.log.entries[key] = append(w.log.entries[key], statuslog.Entry{
+		Authority: cityHall,
+		Event:     statuslog.Event{Kind: statuslog.KindCertificate, Status: status, Effective: at},
+	})
 }
 
 var library = string(must(identifier.MakeUSCC("11", "310000", "00000005")))
@@ -150,7 +158,10 @@ func stampedAt(at trust.Time, change func(*ofdtest.Stamp)) func(*world) {
 	return func(w *world) {
 		k := keys()
 		w.sealed(func(x *sealing) {
-			x.signing.Value.Stamp = &ofdtest.Stamp{By: ofdtest.Holder{Certificate: holderOf(k.stamper), Key: k.harbourKey}, Time: at}
+			x.signing.Value.Stamp = &ofdtest.Stamp{
+				By:   ofdtest.Holder{Certificate: holderOf(k.stamper), Key: k.harbourKey},
+				Time: at,
+			}
 			change(x.signing.Value.Stamp)
 		})
 		stamper := anchor("stamper", cityHall, k.stamper)
@@ -169,10 +180,16 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 		side     = "Doc_0/CustomDatas.xml"
 	)
 	metadata := func(until string) []byte {
-		return []byte(`<CustomDatas><CustomData Name="ZZBS">1</CustomData><CustomData Name="ZZLXDM">` + residence + `</CustomData><CustomData Name="ZZYXQJZRQ">` + until + `</CustomData></CustomDatas>`)
+		return []byte(
+			`<CustomDatas><CustomData Name="ZZBS">1</CustomData><CustomData Name="ZZLXDM">` + residence +
+				`</CustomData><CustomData Name="ZZYXQJZRQ">` + until + `</CustomData></CustomDatas>`,
+		)
 	}
 	base := ofdtest.Document().With(side, metadata("20270101"))
-	twoRoots := base.With("Doc_0/Old.bin", slices.Concat([]byte(`<?xml version="1.0"?> <!-- a > b -->`), base.Data(document)))
+	twoRoots := base.With(
+		"Doc_0/Old.bin",
+		slices.Concat([]byte(`<?xml version="1.0"?> <!-- a > b -->`), base.Data(document)),
+	)
 	rootAt := func(name string) func(ofdtest.Files) ofdtest.Files {
 		return func(f ofdtest.Files) ofdtest.Files {
 			return f.With("OFD.xml", bytes.Replace(f.Data("OFD.xml"), []byte(document), []byte(name), 1))
@@ -198,7 +215,9 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 		var x *sealing
 		w.sealed(func(used *sealing) { x = used })
 		x.signing.Reference = func(name string) string { return name }
-		x.signing.Cover = func(name string) bool { return name != ofdbuild.ListFile && (test.coverEntry || name != "OFD.xml") }
+		x.signing.Cover = func(name string) bool {
+			return name != ofdbuild.ListFile && (test.coverEntry || name != "OFD.xml")
+		}
 		files := test.files.Sign(t, x.signing)
 		if test.after != nil {
 			files = test.after(files)
@@ -217,7 +236,12 @@ func TestUnsignedPartsChooseNothing(t *testing.T) {
 var sealRows = []row{
 	{"inside an image", func(w *world) { w.c.PartOf = "an image" }, verdict.Valid, codes{verdict.PartJudged}},
 	{"a sealed document", func(w *world) { w.sealed(plain) }, verdict.Valid, codes{verdict.StatusNotPublished}},
-	{"signer under a CA that lists it", func(w *world) { w.sealed(func(x *sealing) { x.carried = true }) }, verdict.Valid, codes{verdict.StatusNotPublished}},
+	{
+		"signer under a CA that lists it",
+		func(w *world) { w.sealed(func(x *sealing) { x.carried = true }) },
+		verdict.Valid,
+		codes{verdict.StatusNotPublished},
+	},
 	{"status kept by identifier", func(w *world) {
 		w.sealed(plain)
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: grant}
@@ -247,8 +271,18 @@ var sealRows = []row{
 	}, verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.StatusNotPublished}},
 	{"check method SHA-1", func(w *world) { w.sealed(func(x *sealing) { x.signing.CheckMethod = "SHA1" }) },
 		verdict.Indeterminate, codes{verdict.ContentNotCovered, verdict.ContentUndecided, verdict.StatusNotPublished}},
-	{"an identifier without a type", func(w *world) { w.sealed(func(x *sealing) { x.metadata[1] = "1" }) }, verdict.Indeterminate, codes{verdict.TypeNotGranted, verdict.StatusNotPublished}},
-	{"seal forged", func(w *world) { w.sealed(func(x *sealing) { x.seal.Forge = true }) }, verdict.Invalid, codes{verdict.SealInvalid, verdict.StatusNotPublished}},
+	{
+		"an identifier without a type",
+		func(w *world) { w.sealed(func(x *sealing) { x.metadata[1] = "1" }) },
+		verdict.Indeterminate,
+		codes{verdict.TypeNotGranted, verdict.StatusNotPublished},
+	},
+	{
+		"seal forged",
+		func(w *world) { w.sealed(func(x *sealing) { x.seal.Forge = true }) },
+		verdict.Invalid,
+		codes{verdict.SealInvalid, verdict.StatusNotPublished},
+	},
 	{"seal by an authority without the role", func(w *world) {
 		w.sealed(func(x *sealing) {
 			x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().police), Key: keys().policeKey}
@@ -259,9 +293,24 @@ var sealRows = []row{
 		m := w.anchor(shanghai, "second")
 		m.Roles = []list.Role{list.RoleTimeStamp}
 	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
-	{"seal ended before", func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued - day }) }, verdict.Invalid, codes{verdict.SealNotInForce, verdict.StatusNotPublished}},
-	{"seal ended since", func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued + 1 }) }, verdict.Valid, codes{verdict.SealEndedLater, verdict.StatusNotPublished}},
-	{"seal of somebody else", func(w *world) { w.sealed(func(x *sealing) { x.seal.Signers = [][]byte{keys().harbour} }) }, verdict.Invalid, codes{verdict.SealOfOthers, verdict.StatusNotPublished}},
+	{
+		"seal ended before",
+		func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued - day }) },
+		verdict.Invalid,
+		codes{verdict.SealNotInForce, verdict.StatusNotPublished},
+	},
+	{
+		"seal ended since",
+		func(w *world) { w.sealed(func(x *sealing) { x.seal.Until = issued + 1 }) },
+		verdict.Valid,
+		codes{verdict.SealEndedLater, verdict.StatusNotPublished},
+	},
+	{
+		"seal of somebody else",
+		func(w *world) { w.sealed(func(x *sealing) { x.seal.Signers = [][]byte{keys().harbour} }) },
+		verdict.Invalid,
+		codes{verdict.SealOfOthers, verdict.StatusNotPublished},
+	},
 	{"another seal file", func(w *world) {
 		w.sealed(func(x *sealing) { x.signing.SealFile = func(s []byte) []byte { return s[2:] } })
 	}, verdict.Invalid, codes{verdict.SealFileDiffers, verdict.StatusNotPublished}},
@@ -269,8 +318,18 @@ var sealRows = []row{
 		w.sealed(func(x *sealing) { x.before = func(s *ofdtest.Signing) { s.Value.Signer.Key = keys().harbourKey } })
 	},
 		verdict.Invalid, codes{verdict.OtherSignatureBad, verdict.StatusNotPublished}},
-	{"another signature, good", func(w *world) { w.sealed(func(x *sealing) { x.again = func(*ofdtest.Signing) {} }) }, verdict.Valid, codes{verdict.StatusNotPublished}},
-	{"an older signature, good", func(w *world) { w.sealed(func(x *sealing) { x.before = func(*ofdtest.Signing) {} }) }, verdict.Valid, codes{verdict.StatusNotPublished}},
+	{
+		"another signature, good",
+		func(w *world) { w.sealed(func(x *sealing) { x.again = func(*ofdtest.Signing) {} }) },
+		verdict.Valid,
+		codes{verdict.StatusNotPublished},
+	},
+	{
+		"an older signature, good",
+		func(w *world) { w.sealed(func(x *sealing) { x.before = func(*ofdtest.Signing) {} }) },
+		verdict.Valid,
+		codes{verdict.StatusNotPublished},
+	},
 	{"an older signature, that says nothing", func(w *world) {
 		w.sealed(func(x *sealing) { x.before = func(s *ofdtest.Signing) { s.CheckMethod = "MD5" } })
 	}, verdict.Indeterminate, codes{verdict.OtherSignatureOpen, verdict.StatusNotPublished}},
@@ -312,12 +371,33 @@ var sealRows = []row{
 		w.sealed(plain)
 		w.aboutMaker(statuslog.StatusRevoked, issued)
 	}, verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
-	{"maker revoked by the document's issuer", sharedMaker(police), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
-	{"maker revoked by a CRL", sharedMaker(statuslog.CRLAuthority), verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
-	{"maker revoked by one of two authorities that list it", sharedMaker(cityHall), verdict.Indeterminate, codes{verdict.SealUndecided, verdict.StatusNotPublished}},
+	{
+		"maker revoked by the document's issuer",
+		sharedMaker(police),
+		verdict.Invalid,
+		codes{verdict.SealMakerRevoked, verdict.StatusNotPublished},
+	},
+	{
+		"maker revoked by a CRL",
+		sharedMaker(statuslog.CRLAuthority),
+		verdict.Invalid,
+		codes{verdict.SealMakerRevoked, verdict.StatusNotPublished},
+	},
+	{
+		"maker revoked by one of two authorities that list it",
+		sharedMaker(cityHall),
+		verdict.Indeterminate,
+		codes{verdict.SealUndecided, verdict.StatusNotPublished},
+	},
 	{"maker revoked by the authority that its certificate names", func(w *world) {
 		k := keys()
-		own := must(certs.Issue(rand.Reader, certs.Template{CommonName: "maker", OrganizationCode: library, NotBefore: begin, NotAfter: end}, k.secondKey.Public(), k.root, k.rootKey))
+		own := must(certs.Issue(
+			rand.Reader,
+			certs.Template{CommonName: "maker", OrganizationCode: library, NotBefore: begin, NotAfter: end},
+			k.secondKey.Public(),
+			k.root,
+			k.rootKey,
+		))
 		w.sealed(func(x *sealing) { x.seal.Maker = ofdtest.Holder{Certificate: holderOf(own), Key: k.secondKey} })
 		w.anchor(shanghai, "second").Certificate = own
 		w.shareMaker()
@@ -363,14 +443,34 @@ var sealRows = []row{
 		w.crl(keys().ca, now-86401)
 		w.say(shanghai, cityHall, 0, revokedLongAgo(keys().unlisted))
 	}, verdict.Invalid, codes{verdict.SealMakerRevoked, verdict.StatusNotPublished}},
-	{"signed by a clock that is as far ahead as clocks may be", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew }) }, verdict.Valid, codes{verdict.StatusNotPublished}},
-	{"signed a second further ahead", func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew + 1 }) }, verdict.Indeterminate, codes{verdict.TimeZoneUnclear, verdict.StatusNotPublished}},
-	{"time stamp", stampedAt(issued+3600, plainStamp), verdict.Valid, codes{verdict.TimeStamped, verdict.StatusNotPublished}},
+	{
+		"signed by a clock that is as far ahead as clocks may be",
+		func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew }) },
+		verdict.Valid,
+		codes{verdict.StatusNotPublished},
+	},
+	{
+		"signed a second further ahead",
+		func(w *world) { w.sealed(func(x *sealing) { x.at = now + skew + 1 }) },
+		verdict.Indeterminate,
+		codes{verdict.TimeZoneUnclear, verdict.StatusNotPublished},
+	},
+	{
+		"time stamp",
+		stampedAt(issued+3600, plainStamp),
+		verdict.Valid,
+		codes{verdict.TimeStamped, verdict.StatusNotPublished},
+	},
 	{"time stamp by nobody", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		w.anchor(shanghai, "stamper").Roles = []list.Role{list.RoleIssuer}
 	}, verdict.Valid, codes{verdict.TimeStampIgnored, verdict.StatusNotPublished}},
-	{"time stamp over something else", stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Of = []byte("x") }), verdict.Invalid, codes{verdict.TimeStampInvalid, verdict.StatusNotPublished}},
+	{
+		"time stamp over something else",
+		stampedAt(issued+3600, func(s *ofdtest.Stamp) { s.Of = []byte("x") }),
+		verdict.Invalid,
+		codes{verdict.TimeStampInvalid, verdict.StatusNotPublished},
+	},
 	{"key compromised after the time stamp", func(w *world) {
 		stampedAt(issued+3600, plainStamp)(w)
 		compromise(w, issued+7200)

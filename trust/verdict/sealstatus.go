@@ -34,8 +34,12 @@ func (j *judgement) judgeSealStatuses(v *Verdict, s *signer, own signing) {
 	for i := range j.cred.Seals {
 		seal := &j.cred.Seals[i]
 		for _, authority := range j.sealAuthorities(s, seal) {
-			if authority != s.anchor.Authority && own.log.Heartbeat(authority).Overdue { // the log may lack its report of a loss
-				v.report(SealStatusOther, fmt.Sprintf("seal %d: the heartbeat of the authority %s is overdue", i+1, authority))
+			// the log may lack its report of a loss
+			if authority != s.anchor.Authority && own.log.Heartbeat(authority).Overdue {
+				v.report(
+					SealStatusOther,
+					fmt.Sprintf("seal %d: the heartbeat of the authority %s is overdue", i+1, authority),
+				)
 			}
 			entries, err := own.log.Events(authority, statuslog.KindSeal, seal.Subject)
 			if err != nil {

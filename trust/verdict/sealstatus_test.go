@@ -38,11 +38,22 @@ func steps(all ...change) change {
 func sealedPlainly(w *world) { w.sealed(plain) }
 
 // aboutSeal logs an event about a seal at the next position. edit, if any, changes the entry.
-func aboutSeal(seal trust.Subject, by string, s statuslog.Status, at trust.Time, edit ...func(*statuslog.Entry)) change {
+func aboutSeal(
+	seal trust.Subject,
+	by string,
+	s statuslog.Status,
+	at trust.Time,
+	edit ...func(*statuslog.Entry),
+) change {
 	return func(w *world) {
 		key := subjectOf{shanghai, statuslog.KindSeal, seal}
 		n := len(w.log.entries[key])
-		w.say(shanghai, by, uint64(n), statuslog.Event{Kind: statuslog.KindSeal, Subject: seal, Status: s, Effective: at})
+		w.say(shanghai, by, uint64(n), statuslog.Event{
+			Kind:      statuslog.KindSeal,
+			Subject:   seal,
+			Status:    s,
+			Effective: at,
+		})
 		for _, one := range edit {
 			one(&w.log.entries[key][n])
 		}
@@ -65,8 +76,17 @@ func registeredAt(by string, t trust.Time) change {
 // overflowing replaces the seal's history by that of too many events, of which the last has this status.
 func overflowing(s statuslog.Status) change {
 	return func(w *world) {
-		last := statuslog.Entry{Authority: police, Event: statuslog.Event{Kind: statuslog.KindSeal, Subject: ownSeal, Status: s, Effective: moment}}
-		w.log.entries[subjectOf{shanghai, statuslog.KindSeal, ownSeal}] = statuslog.Overflow(police, statuslog.KindSeal, ownSeal, statuslog.EventRef{}, &last)
+		last := statuslog.Entry{
+			Authority: police,
+			Event:     statuslog.Event{Kind: statuslog.KindSeal, Subject: ownSeal, Status: s, Effective: moment},
+		}
+		w.log.entries[subjectOf{shanghai, statuslog.KindSeal, ownSeal}] = statuslog.Overflow(
+			police,
+			statuslog.KindSeal,
+			ownSeal,
+			statuslog.EventRef{},
+			&last,
+		)
 	}
 }
 
@@ -91,7 +111,10 @@ func withLibrarySeal(covered bool, stamp trust.Time) change {
 				seal.Name = "图书馆专用章"
 				s.Value = sealedValue(w, holderOf(k.harbour), k.harbourKey, seal)
 				if stamp != 0 {
-					s.Value.Stamp = &ofdtest.Stamp{By: ofdtest.Holder{Certificate: holderOf(k.stamper), Key: k.harbourKey}, Time: stamp}
+					s.Value.Stamp = &ofdtest.Stamp{
+						By:   ofdtest.Holder{Certificate: holderOf(k.stamper), Key: k.harbourKey},
+						Time: stamp,
+					}
 				}
 			}
 			if covered {
@@ -123,7 +146,10 @@ func copyOf(w *world, format string) []byte {
 		From:    grant,
 		Until:   end,
 	}
-	return must(copies.Make(w.file, copies.Order{Cause: "入学", Format: format, Now: now}, copies.Sealer{Key: k.policeKey, Seal: seal.Make(w.t)}))
+	return must(copies.Make(w.file, copies.Order{Cause: "入学", Format: format, Now: now}, copies.Sealer{
+		Key:  k.policeKey,
+		Seal: seal.Make(w.t),
+	}))
 }
 
 // sealRow is a row with the note that every sealed document of these tests has.
@@ -132,77 +158,261 @@ func sealRow(name string, want verdict.Result, found codes, changes ...change) r
 }
 
 var sealStatusRows = []row{
-	sealRow("lost before the sealing", verdict.Invalid, codes{verdict.SealLost}, sealedPlainly, sealIs(sealLost, issued)),
-	sealRow("the maker's authority is overdue", verdict.Indeterminate, codes{verdict.SealStatusOther}, sealedPlainly, func(w *world) {
-		a := w.anchor(shanghai, "second")
-		a.StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: begin, Interval: 60}
-		a.StatusSigner = list.SignerOperator
-		a.StatusKeys = nil
-	}),
-	sealRow("lost later", verdict.Indeterminate, codes{verdict.SealLostUnproven}, sealedPlainly, sealIs(sealLost, moment)),
+	sealRow(
+		"lost before the sealing",
+		verdict.Invalid,
+		codes{verdict.SealLost},
+		sealedPlainly,
+		sealIs(sealLost, issued),
+	),
+	sealRow(
+		"the maker's authority is overdue",
+		verdict.Indeterminate,
+		codes{verdict.SealStatusOther},
+		sealedPlainly,
+		func(w *world) {
+			a := w.anchor(shanghai, "second")
+			a.StatusCoverage = list.Coverage{Kind: list.CoverageLog, Since: begin, Interval: 60}
+			a.StatusSigner = list.SignerOperator
+			a.StatusKeys = nil
+		},
+	),
+	sealRow(
+		"lost later",
+		verdict.Indeterminate,
+		codes{verdict.SealLostUnproven},
+		sealedPlainly,
+		sealIs(sealLost, moment),
+	),
 	sealRow("lost later, asked about an earlier time", verdict.Indeterminate, codes{verdict.SealLostUnproven},
 		sealedPlainly, sealIs(sealLost, moment), askedAt(moment-1)),
 	sealRow("lost later, stamped before", verdict.Valid, codes{verdict.TimeStamped, verdict.SealLostLater},
 		stampedAt(moment-1, plainStamp), sealIs(sealLost, moment)),
 	sealRow("lost later, stamped afterwards", verdict.Invalid, codes{verdict.SealLost, verdict.TimeStamped},
 		stampedAt(moment, plainStamp), sealIs(sealLost, moment)),
-	sealRow("lost later, registered before", verdict.Valid, codes{verdict.SealLostLater}, sealedPlainly, registeredAt(police, moment-1), sealIs(sealLost, moment)),
+	sealRow(
+		"lost later, registered before",
+		verdict.Valid,
+		codes{verdict.SealLostLater},
+		sealedPlainly,
+		registeredAt(police, moment-1),
+		sealIs(sealLost, moment),
+	),
 	sealRow("lost later, registered afterwards", verdict.Indeterminate, codes{verdict.SealLostUnproven},
 		sealedPlainly, registeredAt(police, moment), sealIs(sealLost, moment)),
 	sealRow("lost later, registered by another authority", verdict.Indeterminate, codes{verdict.SealLostUnproven},
 		sealedPlainly, registeredAt(library, issued), sealIs(sealLost, moment)),
-	sealRow("lost, then ended", verdict.Indeterminate, codes{verdict.SealLostUnproven}, sealedPlainly, sealIs(sealLost, moment), sealIs(sealEnded, moment+day)),
+	sealRow(
+		"lost, then ended",
+		verdict.Indeterminate,
+		codes{verdict.SealLostUnproven},
+		sealedPlainly,
+		sealIs(sealLost, moment),
+		sealIs(sealEnded, moment+day),
+	),
 	sealRow("lost, then ended with an earlier date", verdict.Indeterminate, codes{verdict.SealLostUnproven},
 		sealedPlainly, sealIs(sealLost, moment), sealIs(sealEnded, moment-day)),
 	sealRow("ended, then lost, asked in between", verdict.Indeterminate, codes{verdict.SealLostUnproven},
 		sealedPlainly, sealIs(sealEnded, moment), sealIs(sealLost, moment+day), askedAt(moment+1)),
-	sealRow("lost, then declared valid", verdict.Indeterminate, codes{verdict.SealLostUnproven}, sealedPlainly, sealIs(sealLost, moment), sealIs(sealValid, now)),
-	sealRow("lost by mistake", verdict.Valid, nil, sealedPlainly, sealIs(sealLost, issued), sealIs(sealValid, now, correctsFirst), askedAt(moment)),
+	sealRow(
+		"lost, then declared valid",
+		verdict.Indeterminate,
+		codes{verdict.SealLostUnproven},
+		sealedPlainly,
+		sealIs(sealLost, moment),
+		sealIs(sealValid, now),
+	),
+	sealRow(
+		"lost by mistake",
+		verdict.Valid,
+		nil,
+		sealedPlainly,
+		sealIs(sealLost, issued),
+		sealIs(sealValid, now, correctsFirst),
+		askedAt(moment),
+	),
 
-	sealRow("ended before the sealing", verdict.Invalid, codes{verdict.SealEnded}, sealedPlainly, sealIs(sealEnded, issued)),
+	sealRow(
+		"ended before the sealing",
+		verdict.Invalid,
+		codes{verdict.SealEnded},
+		sealedPlainly,
+		sealIs(sealEnded, issued),
+	),
 	sealRow("ended later", verdict.Valid, codes{verdict.SealRetiredLater}, sealedPlainly, sealIs(sealEnded, issued+1)),
 
-	sealRow("sealed while suspended", verdict.Invalid, codes{verdict.SealSuspended}, sealedPlainly, sealIs(sealSuspended, issued)),
+	sealRow(
+		"sealed while suspended",
+		verdict.Invalid,
+		codes{verdict.SealSuspended},
+		sealedPlainly,
+		sealIs(sealSuspended, issued),
+	),
 	sealRow("sealed while suspended, since reinstated", verdict.Invalid, codes{verdict.SealSuspended},
 		sealedPlainly, sealIs(sealSuspended, issued), sealIs(sealValid, moment)),
-	sealRow("sealed while suspended, since ended", verdict.Invalid, codes{verdict.SealSuspended}, sealedPlainly, sealIs(sealSuspended, issued), sealIs(sealEnded, moment)),
-	sealRow("sealed while suspended, stamped after the reinstatement", verdict.Invalid, codes{verdict.SealSuspended, verdict.TimeStamped},
-		stampedAt(moment+1, plainStamp), sealIs(sealSuspended, issued), sealIs(sealValid, moment)),
-	sealRow("sealed while suspended by mistake", verdict.Valid, nil, sealedPlainly, sealIs(sealSuspended, issued), sealIs(sealValid, moment, correctsFirst)),
-	sealRow("sealed after the reinstatement", verdict.Valid, nil, sealedPlainly, sealIs(sealSuspended, issued-day), sealIs(sealValid, issued)),
-	sealRow("suspended later", verdict.Indeterminate, codes{verdict.SealSuspendedUnproven}, sealedPlainly, sealIs(sealSuspended, moment)),
+	sealRow(
+		"sealed while suspended, since ended",
+		verdict.Invalid,
+		codes{verdict.SealSuspended},
+		sealedPlainly,
+		sealIs(sealSuspended, issued),
+		sealIs(sealEnded, moment),
+	),
+	sealRow(
+		"sealed while suspended, stamped after the reinstatement",
+		verdict.Invalid,
+		codes{verdict.SealSuspended, verdict.TimeStamped},
+		stampedAt(moment+1, plainStamp),
+		sealIs(sealSuspended, issued),
+		sealIs(sealValid, moment),
+	),
+	sealRow(
+		"sealed while suspended by mistake",
+		verdict.Valid,
+		nil,
+		sealedPlainly,
+		sealIs(sealSuspended, issued),
+		sealIs(sealValid, moment, correctsFirst),
+	),
+	sealRow(
+		"sealed after the reinstatement",
+		verdict.Valid,
+		nil,
+		sealedPlainly,
+		sealIs(sealSuspended, issued-day),
+		sealIs(sealValid, issued),
+	),
+	sealRow(
+		"suspended later",
+		verdict.Indeterminate,
+		codes{verdict.SealSuspendedUnproven},
+		sealedPlainly,
+		sealIs(sealSuspended, moment),
+	),
 	sealRow("suspended later, registered before", verdict.Valid, codes{verdict.SealSuspendedLater},
 		sealedPlainly, registeredAt(police, issued), sealIs(sealSuspended, moment)),
-	sealRow("suspended later, since reinstated", verdict.Valid, nil, sealedPlainly, sealIs(sealSuspended, moment), sealIs(sealValid, now)),
+	sealRow(
+		"suspended later, since reinstated",
+		verdict.Valid,
+		nil,
+		sealedPlainly,
+		sealIs(sealSuspended, moment),
+		sealIs(sealValid, now),
+	),
 	{"suspended, past grace", steps(sealedPlainly, sealIs(sealSuspended, issued), graceEnds),
 		verdict.Indeterminate, codes{verdict.SealSuspendedPastGrace, verdict.PastGrace, verdict.StatusNotPublished}},
 
-	sealRow("a void loss", verdict.Indeterminate, codes{verdict.StatusInDoubt}, sealedPlainly, sealIs(sealLost, moment, voided), askedAt(moment-1)),
-	sealRow("a void loss, denied", verdict.Valid, nil, sealedPlainly, sealIs(sealLost, moment, voided), sealIs(sealValid, now)),
-	sealRow("a void loss, then ended", verdict.Indeterminate, codes{verdict.StatusInDoubt}, sealedPlainly, sealIs(sealLost, moment, voided), sealIs(sealEnded, now)),
+	sealRow(
+		"a void loss",
+		verdict.Indeterminate,
+		codes{verdict.StatusInDoubt},
+		sealedPlainly,
+		sealIs(sealLost, moment, voided),
+		askedAt(moment-1),
+	),
+	sealRow(
+		"a void loss, denied",
+		verdict.Valid,
+		nil,
+		sealedPlainly,
+		sealIs(sealLost, moment, voided),
+		sealIs(sealValid, now),
+	),
+	sealRow(
+		"a void loss, then ended",
+		verdict.Indeterminate,
+		codes{verdict.StatusInDoubt},
+		sealedPlainly,
+		sealIs(sealLost, moment, voided),
+		sealIs(sealEnded, now),
+	),
 	sealRow("a void loss, repeated", verdict.Valid, codes{verdict.SealLostLater},
 		sealedPlainly, registeredAt(police, issued), sealIs(sealLost, moment, voided), sealIs(sealLost, moment)),
-	sealRow("too many events", verdict.Indeterminate, codes{verdict.SealStatusOther}, sealedPlainly, overflowing(sealValid)),
-	sealRow("too many events, of which an end is the last", verdict.Indeterminate, codes{verdict.SealStatusOther}, sealedPlainly, overflowing(sealEnded)),
-	sealRow("too many events after a truncated one", verdict.Indeterminate, codes{verdict.SealStatusOther}, sealedPlainly, overflowing(sealEnded), afterTruncated),
+	sealRow(
+		"too many events",
+		verdict.Indeterminate,
+		codes{verdict.SealStatusOther},
+		sealedPlainly,
+		overflowing(sealValid),
+	),
+	sealRow(
+		"too many events, of which an end is the last",
+		verdict.Indeterminate,
+		codes{verdict.SealStatusOther},
+		sealedPlainly,
+		overflowing(sealEnded),
+	),
+	sealRow(
+		"too many events after a truncated one",
+		verdict.Indeterminate,
+		codes{verdict.SealStatusOther},
+		sealedPlainly,
+		overflowing(sealEnded),
+		afterTruncated,
+	),
 	sealRow("the events cannot be read", verdict.Indeterminate, codes{verdict.StatusUnavailable},
 		sealedPlainly, func(w *world) { w.breakLog(shanghai, statuslog.KindSeal, ownSeal) }),
 
 	sealRow("lost, says a stranger", verdict.Valid, nil, sealedPlainly, aboutSeal(ownSeal, library, sealLost, issued)),
-	sealRow("lost, says its maker", verdict.Invalid, codes{verdict.SealLost}, sealedPlainly, aboutSeal(ownSeal, cityHall, sealLost, issued)),
-	sealRow("its maker ends another seal with that esID", verdict.Valid, nil, sealedPlainly, aboutSeal(librarySeal, cityHall, sealLost, issued)),
-	sealRow("lost, says one of several that list its maker", verdict.Valid, nil, sealedPlainly, (*world).shareMaker, aboutSeal(ownSeal, library, sealLost, issued)),
-	sealRow("lost, says the successor of its maker", verdict.Invalid, codes{verdict.SealLost}, sealedPlainly, (*world).shareMaker, func(w *world) {
-		withdraw(w.anchor(shanghai, "second"), moment)
-		w.anchor(shanghai, "third").Since = moment
-	}, aboutSeal(ownSeal, library, sealLost, issued)),
-	sealRow("its maker cannot lift the issuer's suspension", verdict.Indeterminate, codes{verdict.SealSuspendedUnproven},
-		sealedPlainly, sealIs(sealSuspended, moment), aboutSeal(ownSeal, cityHall, sealValid, now, correctsFirst)),
+	sealRow(
+		"lost, says its maker",
+		verdict.Invalid,
+		codes{verdict.SealLost},
+		sealedPlainly,
+		aboutSeal(ownSeal, cityHall, sealLost, issued),
+	),
+	sealRow(
+		"its maker ends another seal with that esID",
+		verdict.Valid,
+		nil,
+		sealedPlainly,
+		aboutSeal(librarySeal, cityHall, sealLost, issued),
+	),
+	sealRow(
+		"lost, says one of several that list its maker",
+		verdict.Valid,
+		nil,
+		sealedPlainly,
+		(*world).shareMaker,
+		aboutSeal(ownSeal, library, sealLost, issued),
+	),
+	sealRow(
+		"lost, says the successor of its maker",
+		verdict.Invalid,
+		codes{verdict.SealLost},
+		sealedPlainly,
+		(*world).shareMaker,
+		func(w *world) {
+			withdraw(w.anchor(shanghai, "second"), moment)
+			w.anchor(shanghai, "third").Since = moment
+		},
+		aboutSeal(ownSeal, library, sealLost, issued),
+	),
+	sealRow(
+		"its maker cannot lift the issuer's suspension",
+		verdict.Indeterminate,
+		codes{verdict.SealSuspendedUnproven},
+		sealedPlainly,
+		sealIs(sealSuspended, moment),
+		aboutSeal(ownSeal, cityHall, sealValid, now, correctsFirst),
+	),
 
 	sealRow("an additional seal was lost, says its owner", verdict.Invalid, codes{verdict.SealLost},
 		withLibrarySeal(true, 0), aboutSeal(librarySeal, library, sealLost, issued)),
-	sealRow("the owner of an additional seal ends the issuer's", verdict.Valid, nil, withLibrarySeal(true, 0), aboutSeal(ownSeal, library, sealLost, issued)),
-	sealRow("a later seal was lost", verdict.Valid, codes{verdict.LaterSignature}, withLibrarySeal(false, 0), aboutSeal(librarySeal, library, sealLost, issued)),
+	sealRow(
+		"the owner of an additional seal ends the issuer's",
+		verdict.Valid,
+		nil,
+		withLibrarySeal(true, 0),
+		aboutSeal(ownSeal, library, sealLost, issued),
+	),
+	sealRow(
+		"a later seal was lost",
+		verdict.Valid,
+		codes{verdict.LaterSignature},
+		withLibrarySeal(false, 0),
+		aboutSeal(librarySeal, library, sealLost, issued),
+	),
 	sealRow("an additional seal was lost later", verdict.Indeterminate, codes{verdict.SealLostUnproven},
 		withLibrarySeal(true, 0), aboutSeal(librarySeal, library, sealLost, moment)),
 	sealRow("an additional seal with its own stamp", verdict.Valid, codes{verdict.SealLostLater},
@@ -218,7 +428,13 @@ var sealStatusRows = []row{
 		sealedPlainly, registeredAt(police, issued), copied, sealIs(sealLost, moment)),
 
 	// Only the certificate's revocation stops a thief who leaves the seal out.
-	sealRow("a lost seal is left out", verdict.Valid, nil, func(w *world) { w.sealed(func(x *sealing) { x.form = ofdtest.Message }) }, sealIs(sealLost, issued)),
+	sealRow(
+		"a lost seal is left out",
+		verdict.Valid,
+		nil,
+		func(w *world) { w.sealed(func(x *sealing) { x.form = ofdtest.Message }) },
+		sealIs(sealLost, issued),
+	),
 	{"a certificate ended, then revoked, asked in between", func(w *world) {
 		e := certificateEvent(keys().police)
 		e.Status = statuslog.StatusCancelled

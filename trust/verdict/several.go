@@ -56,7 +56,10 @@ func (j *judgement) amongSigners(signers, all []signer) *Verdict {
 
 // sameIssuer reports whether both verdicts name an issuer, and it is the same authority.
 func sameIssuer(a, b *Verdict) bool {
-	return a.Issuer != nil && b.Issuer != nil && a.Issuer.Province == b.Issuer.Province && a.Issuer.Authority == b.Issuer.Authority
+	return a.Issuer != nil &&
+		b.Issuer != nil &&
+		a.Issuer.Province == b.Issuer.Province &&
+		a.Issuer.Authority == b.Issuer.Authority
 }
 
 func (s signer) sameAuthority(other signer) bool {
@@ -92,11 +95,15 @@ func withoutSilent(verdicts []*Verdict) []*Verdict {
 		return verdicts
 	}
 	first := stated[0]
-	if slices.ContainsFunc(first.Reasons, func(r Reason) bool { return r.Outcome != Passed && !slices.Contains(aboutCoverage, r.Finding) }) {
+	if slices.ContainsFunc(first.Reasons, func(r Reason) bool {
+		return r.Outcome != Passed && !slices.Contains(aboutCoverage, r.Finding)
+	}) {
 		return stated
 	}
 	return append(stated, slices.DeleteFunc(verdicts, func(v *Verdict) bool {
-		objects := slices.ContainsFunc(v.findingsBeyond(first), func(r Reason) bool { return r.Finding != FileStatusNotStated })
+		objects := slices.ContainsFunc(v.findingsBeyond(first), func(r Reason) bool {
+			return r.Finding != FileStatusNotStated
+		})
 		return !statesNothing(v) || !objects || v.Issuer.Province == first.Issuer.Province
 	})...)
 }
@@ -125,7 +132,10 @@ func underEach(signers []signer, assess func(*signer) *Verdict) (kept []*Verdict
 func yieldsTo(s *signer, v *Verdict, other *signer, others *Verdict) bool {
 	a := s.anchor.Certificate
 	b := other.anchor.Certificate
-	renewal := s.carried+other.carried == 0 && s.sameAuthority(*other) && a.SigningKey() == b.SigningKey() && a.NotAfter != b.NotAfter
+	renewal := s.carried+other.carried == 0 &&
+		s.sameAuthority(*other) &&
+		a.SigningKey() == b.SigningKey() &&
+		a.NotAfter != b.NotAfter
 	if !renewal || s.anchor.Status == list.Suspended || !coversIssue(others) {
 		return false
 	}

@@ -85,7 +85,8 @@ func TestSharedKeyCountsForTheIssuer(t *testing.T) {
 					file := p.sign(t, order)[len(order)-1]
 					affirms(p.issuer, rangeOf(file))(p.world)
 					if v := p.present(file); v.Result != want {
-						t.Errorf("%s by %s, %s %s: verdict = %s %v, want %s", order, p.issuer, changed, name, v.Result, findingsOf(v), want)
+						t.Errorf("%s by %s, %s %s: verdict = %s %v, want %s",
+							order, p.issuer, changed, name, v.Result, findingsOf(v), want)
 					}
 				})
 			}
@@ -108,7 +109,8 @@ func TestSharedKeyTakesNoFileOver(t *testing.T) {
 						affirms(p.other, rangeOf(r))(p.world)
 					}
 					if v := p.present(revisions[0]); v.Result == verdict.Valid {
-						t.Errorf("%s by %s until %s, %d ranges affirmed by the other: verdict = valid %v", order, p.issuer, end, affirmed, findingsOf(v))
+						t.Errorf("%s by %s until %s, %d ranges affirmed by the other: verdict = valid %v",
+							order, p.issuer, end, affirmed, findingsOf(v))
 					}
 				})
 			}
@@ -138,10 +140,13 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 		cover func(string) bool // of the first signature
 		ended bool              // the first range was affirmed, and has expired
 	}{
-		"nothing":         {notList, false},
-		"the list":        {func(string) bool { return true }, false},
-		"omitted content": {func(name string) bool { return notList(name) && !strings.HasSuffix(name, "Content.xml") }, false},
-		"an end":          {notList, true},
+		"nothing":  {notList, false},
+		"the list": {func(string) bool { return true }, false},
+		"omitted content": {
+			func(name string) bool { return notList(name) && !strings.HasSuffix(name, "Content.xml") },
+			false,
+		},
+		"an end": {notList, true},
 	} {
 		for withdrawn, want := range map[bool]verdict.Result{false: verdict.Valid, true: verdict.Indeterminate} {
 			w := newWorld(t)
@@ -152,8 +157,14 @@ func TestOtherProvinceObjectsToTheFirstKey(t *testing.T) {
 			if withdrawn {
 				withdraw(elsewhere, issued-day)
 			}
-			first := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}, Cover: row.cover}
-			second := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: w.furtherKey(police), Time: issued}, Cover: notList}
+			first := ofdtest.Signing{
+				Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued},
+				Cover: row.cover,
+			}
+			second := ofdtest.Signing{
+				Value: ofdtest.Value{Form: ofdtest.Message, Signer: w.furtherKey(police), Time: issued},
+				Cover: notList,
+			}
 			file := ofdtest.Document().Sign(t, first).Sign(t, second).Zip(t)
 			ranges := must(formats.Read(string(file), nil)).File.Ranges
 			affirms(police, ranges[1].Digest)(w)
@@ -185,9 +196,27 @@ func TestWhoJudgesACosigner(t *testing.T) {
 		shared, own, both verdict.Result
 	}{
 		{"nobody objects", func(*world) {}, valid, valid, valid},
-		{"Shanghai suspends", func(w *world) { suspend(w.anchor(shanghai, "the-cosigner"), issued-day) }, indeterminate, indeterminate, indeterminate},
-		{"Zhejiang suspends", func(w *world) { suspend(w.anchor(zhejiang, "the-cosigner"), issued-day) }, indeterminate, valid, valid},
-		{"Zhejiang withdraws", func(w *world) { withdraw(w.anchor(zhejiang, "the-cosigner"), issued-day) }, indeterminate, valid, indeterminate},
+		{
+			"Shanghai suspends",
+			func(w *world) { suspend(w.anchor(shanghai, "the-cosigner"), issued-day) },
+			indeterminate,
+			indeterminate,
+			indeterminate,
+		},
+		{
+			"Zhejiang suspends",
+			func(w *world) { suspend(w.anchor(zhejiang, "the-cosigner"), issued-day) },
+			indeterminate,
+			valid,
+			valid,
+		},
+		{
+			"Zhejiang withdraws",
+			func(w *world) { withdraw(w.anchor(zhejiang, "the-cosigner"), issued-day) },
+			indeterminate,
+			valid,
+			indeterminate,
+		},
 	} {
 		for signedWith, want := range map[string]verdict.Result{shared: c.shared, own: c.own, both: c.both} {
 			w := newWorld(t)
@@ -196,13 +225,19 @@ func TestWhoJudgesACosigner(t *testing.T) {
 			twin(w).Formats = []string{ofd.Format}
 			cosigner := w.furtherKey(library)
 			w.anchor(shanghai, "the-further").ID = "the-cosigner"
-			w.lists[zhejiang].Anchors = append(w.lists[zhejiang].Anchors, anchor("the-cosigner", harbour, cosigner.Certificate.Raw))
+			w.lists[zhejiang].Anchors = append(
+				w.lists[zhejiang].Anchors,
+				anchor("the-cosigner", harbour, cosigner.Certificate.Raw),
+			)
 			further := w.furtherKey(police)
 
 			files := ofdtest.Document("证照类型代码", residence)
 			sign := func(by ofdtest.Holder, omitted string) {
 				cover := func(name string) bool { return name != ofdbuild.ListFile && path.Base(name) != omitted }
-				files = files.Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued}, Cover: cover})
+				files = files.Sign(t, ofdtest.Signing{
+					Value: ofdtest.Value{Form: ofdtest.Message, Signer: by, Time: issued},
+					Cover: cover,
+				})
 			}
 			sign(cosigner, "OFD.xml")
 			switch signedWith {
@@ -220,7 +255,8 @@ func TestWhoJudgesACosigner(t *testing.T) {
 
 			c.act(w)
 			if v := w.present(file); v.Result != want {
-				t.Errorf("signed with %s; %s: verdict = %s %v, want %s", signedWith, c.name, v.Result, findingsOf(v), want)
+				t.Errorf("signed with %s; %s: verdict = %s %v, want %s",
+					signedWith, c.name, v.Result, findingsOf(v), want)
 			}
 		}
 	}
@@ -236,7 +272,9 @@ func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 		double(w, "shared", library).Formats = []string{ofd.Format}
 		first := ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: policeHolder(), Time: issued}}
 		second := first
-		first.Cover = func(name string) bool { return !strings.HasSuffix(name, "Content.xml") && name != ofdbuild.ListFile }
+		first.Cover = func(name string) bool {
+			return !strings.HasSuffix(name, "Content.xml") && name != ofdbuild.ListFile
+		}
 		second.Value.Signer = w.furtherKey(issuer)
 		file := ofdtest.Document("ZZBS", "L-1", "证照类型代码", residence).Sign(t, first).Sign(t, second).Zip(t)
 		if v := w.present(file); v.Result != verdict.Valid {
@@ -244,7 +282,8 @@ func TestSharedFirstKeyCoversTooLittle(t *testing.T) {
 		}
 		suspend(map[string]*list.Anchor{police: w.police(), library: w.anchor(shanghai, "shared")}[issuer], issued-day)
 		if v := w.present(file); !v.Has(verdict.AnchorSuspended) {
-			t.Errorf("by %s during a suspension: verdict = %s %v, want anchor-suspended", issuer, v.Result, findingsOf(v))
+			t.Errorf("by %s during a suspension: verdict = %s %v, want anchor-suspended",
+				issuer, v.Result, findingsOf(v))
 		}
 	}
 }
@@ -274,7 +313,11 @@ func TestSharedFirstKeyLiftsNothing(t *testing.T) {
 		}
 		twice := once.Sign(t, s).Zip(t)
 		ranges := must(formats.Read(string(twice), nil)).File.Ranges
-		fileEvent(police, ranges[0].Digest, statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid, Expires: row.end})(w)
+		fileEvent(police, ranges[0].Digest, statuslog.Event{
+			Kind:    statuslog.KindAffirmation,
+			Status:  statuslog.StatusValid,
+			Expires: row.end,
+		})(w)
 		affirms(library, ranges[1].Digest)(w)
 		if row.both {
 			affirms(library, ranges[0].Digest)(w)

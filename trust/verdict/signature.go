@@ -28,8 +28,10 @@ const maxChain = 3
 type signer struct {
 	anchor   *list.Anchored
 	province *registry.Province
-	path     []*certs.Certificate // from the signing certificate to the top of the anchor's path
-	carried  int                  // number of certificates in path that the credential carries; 0 if the anchor's own key signed
+	// from the signing certificate to the top of the anchor's path
+	path []*certs.Certificate
+	// number of certificates in path that the credential carries; 0 if the anchor's own key signed
+	carried int
 }
 
 // at returns the signer with the path in force at t, if there is one. Paths change when CAs renew their certificates.
@@ -101,7 +103,10 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 		leaf := chain.certificates[0]
 		if ca == nil || ca.Digest() != a.Certificate.Digest() { // authorities under one CA have an anchor each
 			ca = a.Certificate
-			path, _ = p.Checks().Pool([]*certs.Certificate{ca}, chain.certificates[1:]).Path(leaf, certs.PathOptions{}, s.budget)
+			path, _ = p.Checks().Pool(
+				[]*certs.Certificate{ca},
+				chain.certificates[1:],
+			).Path(leaf, certs.PathOptions{}, s.budget)
 		}
 		switch {
 		case len(path) < 2:
@@ -140,7 +145,9 @@ func (s *signerSearch) run() (found []signer, why Finding, detail string) {
 
 // candidates returns the anchors whose own key may have signed, and the CAs that a carried certificate names as its issuer. It counts all
 // of them, and loads only those of the provinces that withinBound keeps.
-func (s *signerSearch) candidates(chain *carriedChain) (kept []*list.Anchored, all int, dropped map[trust.Province]bool) {
+func (s *signerSearch) candidates(
+	chain *carriedChain,
+) (kept []*list.Anchored, all int, dropped map[trust.Province]bool) {
 	search := registry.Search{Credential: s.cred}
 	provinces := s.view.Searched(s.cred)
 	for _, c := range chain.certificates {
@@ -170,7 +177,9 @@ func withinBound(of map[trust.Province]int, all int) (dropped map[trust.Province
 	}
 	dropped = map[trust.Province]bool{}
 	for left := all; left > maxCandidates; {
-		most := slices.MaxFunc(slices.Sorted(maps.Keys(of)), func(a, b trust.Province) int { return cmp.Compare(of[a], of[b]) })
+		most := slices.MaxFunc(slices.Sorted(maps.Keys(of)), func(a, b trust.Province) int {
+			return cmp.Compare(of[a], of[b])
+		})
 		left -= of[most]
 		delete(of, most)
 		dropped[most] = true

@@ -18,10 +18,14 @@ type signing struct {
 	log      registry.Log // of province
 	logOpen  bool
 
-	at      trust.Time // from a time stamp, or else as stated
-	undated bool       // the signer states no time, so at is assumed
-	existed trust.Time // a trusted time stamp, or the issuer's signature over it, proves that the signature existed then; 0 if none does
-	issuer  string     // the authority whose issuance of the credential in the log covers the signature; "" if none does
+	// from a time stamp, or else as stated
+	at trust.Time
+	// the signer states no time, so at is assumed
+	undated bool
+	// a trusted time stamp, or the issuer's signature over it, proves that the signature existed then; 0 if none does
+	existed trust.Time
+	// the authority whose issuance of the credential in the log covers the signature; "" if none does
+	issuer string
 }
 
 func (s *signing) existedBefore(t trust.Time) bool { return s.existed != 0 && s.existed < t }
@@ -37,7 +41,13 @@ type signingCodes struct {
 // signingIn returns a signing at the time of issue, as a province sees it. Nothing proves its age.
 func (j *judgement) signingIn(p *registry.Province) signing {
 	log, err := j.log(p.Code)
-	return signing{province: p, log: log, logOpen: err == nil, at: j.issued, undated: j.cred.Issued.IsZero() && !j.proved}
+	return signing{
+		province: p,
+		log:      log,
+		logOpen:  err == nil,
+		at:       j.issued,
+		undated:  j.cred.Issued.IsZero() && !j.proved,
+	}
 }
 
 // issuersSigning returns the issuer's own signing.
@@ -56,14 +66,22 @@ func (j *judgement) signingState(entries []statuslog.Entry, now trust.Time) stat
 	state := statuslog.Fold(entries, j.validAt)
 	latest := statuslog.Fold(entries, now)
 	inForce := state.Status == 0 || state.Status == statuslog.StatusValid
-	if (latest.Status == statuslog.StatusRevoked && (inForce || state.Final)) || (latest.Status == statuslog.StatusInDoubt && inForce) {
+	if (latest.Status == statuslog.StatusRevoked && (inForce || state.Final)) ||
+		(latest.Status == statuslog.StatusInDoubt && inForce) {
 		return latest
 	}
 	return state
 }
 
 // judgeSigning judges a signing by a state of the entries. what names the certificate or seal.
-func (j *judgement) judgeSigning(v *Verdict, use *signing, c *signingCodes, what string, entries []statuslog.Entry, state statuslog.State) {
+func (j *judgement) judgeSigning(
+	v *Verdict,
+	use *signing,
+	c *signingCodes,
+	what string,
+	entries []statuslog.Entry,
+	state statuslog.State,
+) {
 	if state.Status == 0 || state.Status == statuslog.StatusValid {
 		return
 	}
@@ -130,8 +148,12 @@ func (j *judgement) registered(use *signing, early func(statuslog.Entry) bool) b
 func hidesDoubt(entries []statuslog.Entry, at trust.Time) bool {
 	return slices.ContainsFunc(entries, func(void statuslog.Entry) bool {
 		settles := func(e statuslog.Entry) bool {
-			return !e.Void && ((e.Status == statuslog.StatusValid && e.Settles(&void)) || (e.Status == void.Status && e.Effective <= void.Effective))
+			return !e.Void &&
+				((e.Status == statuslog.StatusValid && e.Settles(&void)) ||
+					(e.Status == void.Status && e.Effective <= void.Effective))
 		}
-		return void.Void && (void.Status == statuslog.StatusRevoked || void.Effective <= at) && !slices.ContainsFunc(entries, settles)
+		return void.Void &&
+			(void.Status == statuslog.StatusRevoked || void.Effective <= at) &&
+			!slices.ContainsFunc(entries, settles)
 	})
 }

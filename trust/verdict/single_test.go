@@ -23,7 +23,10 @@ func underOwnCA(name string) ofdtest.Holder {
 	k := keys()
 	key := must(sm2sig.Generate(rand.Reader))
 	t := certs.Template{CommonName: name, NotBefore: begin, NotAfter: end}
-	return ofdtest.Holder{Certificate: holderOf(must(certs.Issue(rand.Reader, t, key.Public(), k.foreignCA, k.foreignCAKey))), Key: key}
+	return ofdtest.Holder{
+		Certificate: holderOf(must(certs.Issue(rand.Reader, t, key.Public(), k.foreignCA, k.foreignCAKey))),
+		Key:         key,
+	}
 }
 
 // single makes Shanghai list by as a single signer of PDFs in place of the police.
@@ -73,7 +76,12 @@ func TestSignersOfPDFs(t *testing.T) {
 		want   verdict.Result
 		codes  codes
 	}{
-		"a single signer":      {coded, func(w *world, by signer) { w.single(by, central) }, open, codes{verdict.FileStatusNotStated}},
+		"a single signer": {
+			coded,
+			func(w *world, by signer) { w.single(by, central) },
+			open,
+			codes{verdict.FileStatusNotStated},
+		},
 		"its next certificate": {renewed, func(w *world, _ signer) { w.single(coded, central) }, open, inDoubt},
 		"a single signer that is not listed yet": {coded, func(w *world, by signer) {
 			w.national.Roots = append(w.national.Roots, by.Certificate.Raw)
@@ -87,10 +95,15 @@ func TestSignersOfPDFs(t *testing.T) {
 			stolen(w.police())
 			w.alsoInZhejiang(by)
 		}, bad, codes{verdict.KeyCompromised}},
-		"a ministry's under a company's code, withdrawn": {underOwnCA("局 " + string(must(identifier.MakeUSCC("91", "110108", "00000006")))), func(w *world, by signer) {
-			w.single(by, central)
-			withdraw(w.police(), issued-day)
-		}, bad, codes{verdict.AnchorWithdrawn}},
+		"a ministry's under a company's code, withdrawn": {
+			underOwnCA("局 " + string(must(identifier.MakeUSCC("91", "110108", "00000006")))),
+			func(w *world, by signer) {
+				w.single(by, central)
+				withdraw(w.police(), issued-day)
+			},
+			bad,
+			codes{verdict.AnchorWithdrawn},
+		},
 		"a ministry's, withdrawn by another province": {plain, func(w *world, by signer) {
 			w.single(by, central)
 			withdraw(w.alsoInZhejiang(by), issued-day)
@@ -101,8 +114,18 @@ func TestSignersOfPDFs(t *testing.T) {
 			w.alsoInZhejiang(by)
 		}, bad, codes{verdict.KeyCompromised}},
 
-		"a refused CA":            {underCA, func(w *world, _ signer) { w.refuse(caFor(w, unenrolled)) }, open, refused},
-		"a refused CA for others": {underCA, func(w *world, _ signer) { w.refuse(caFor(w, cityHall)) }, open, notEnrolled},
+		"a refused CA": {
+			underCA,
+			func(w *world, _ signer) { w.refuse(caFor(w, unenrolled)) },
+			open,
+			refused,
+		},
+		"a refused CA for others": {
+			underCA,
+			func(w *world, _ signer) { w.refuse(caFor(w, cityHall)) },
+			open,
+			notEnrolled,
+		},
 		"a refused and withdrawn CA": {underCA, func(w *world, _ signer) {
 			w.refuse(caFor(w, unenrolled))
 			withdraw(w.anchor(shanghai, "ca"), issued-day)
@@ -127,8 +150,12 @@ func TestSignersOfPDFs(t *testing.T) {
 			w.national.Roots = w.national.Roots[:1]
 			stolen(w.police())
 		}, open, codes{verdict.AnchorRefused, verdict.IssuerInDoubt}},
-		"stolen in a refused entry of another province": {plain, func(w *world, by signer) { stolen(w.alsoInZhejiang(by)) },
-			open, codes{verdict.AnchorRefused, verdict.IssuerInDoubt}},
+		"stolen in a refused entry of another province": {
+			plain,
+			func(w *world, by signer) { stolen(w.alsoInZhejiang(by)) },
+			open,
+			codes{verdict.AnchorRefused, verdict.IssuerInDoubt},
+		},
 	} {
 		w := newWorld(t)
 		w.pdfWorld()

@@ -39,10 +39,17 @@ var statusRows = []row{
 	{"other", is(statuslog.StatusOther), verdict.Indeterminate, codes{verdict.CredentialStatusOther}},
 	{"in a set of an offline pack", func(w *world) {
 		w.q.Offline = true
-		w.log.broken = map[subjectOf]error{{shanghai, statuslog.KindCredential, credentialSubject()}: verdict.ErrMaybeRevoked}
+		w.log.broken = map[subjectOf]error{
+			{shanghai, statuslog.KindCredential, credentialSubject()}: verdict.ErrMaybeRevoked,
+		}
 	}, verdict.Indeterminate, codes{verdict.StatusMayHaveChanged}},
 
-	{"revoked a second after the requested time", func(w *world) { w.state(statuslog.StatusRevoked, now+1) }, verdict.Valid, nil},
+	{
+		"revoked a second after the requested time",
+		func(w *world) { w.state(statuslog.StatusRevoked, now+1) },
+		verdict.Valid,
+		nil,
+	},
 	{"asked about the second before the revocation", func(w *world) {
 		w.state(statuslog.StatusRevoked, now-day)
 		w.q.ValidAt = now - day - 1
@@ -67,7 +74,11 @@ var statusRows = []row{
 		verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"revocation corrected", func(w *world) {
 		w.state(statuslog.StatusRevoked, now-2)
-		w.say(shanghai, police, 1, statuslog.Event{Status: statuslog.StatusValid, Effective: now - 1, Corrects: &statuslog.EventRef{}})
+		w.say(shanghai, police, 1, statuslog.Event{
+			Status:    statuslog.StatusValid,
+			Effective: now - 1,
+			Corrects:  &statuslog.EventRef{},
+		})
 	}, verdict.Valid, nil},
 	{"revoked by another authority of the province", func(w *world) {
 		w.say(shanghai, cityHall, 0, statuslog.Event{Status: statuslog.StatusRevoked, Effective: now})
@@ -75,13 +86,21 @@ var statusRows = []row{
 	{"revoked by its own authority among others", func(w *world) {
 		w.say(shanghai, cityHall, 0, statuslog.Event{Status: statuslog.StatusValid, Effective: now})
 		w.say(shanghai, police, 1, statuslog.Event{Status: statuslog.StatusRevoked, Effective: now - 1})
-		w.say(shanghai, cityHall, 2, statuslog.Event{Status: statuslog.StatusValid, Effective: now, Corrects: &statuslog.EventRef{Position: 1}})
+		w.say(shanghai, cityHall, 2, statuslog.Event{
+			Status:    statuslog.StatusValid,
+			Effective: now,
+			Corrects:  &statuslog.EventRef{Position: 1},
+		})
 	}, verdict.Invalid, codes{verdict.CredentialRevoked}},
 	{"revoked in another province's log", func(w *world) {
 		w.say(zhejiang, police, 0, statuslog.Event{Status: statuslog.StatusRevoked, Effective: now})
 	}, verdict.Valid, nil},
 	{"a seal with the credential's subject revoked", func(w *world) {
-		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindSeal, Status: statuslog.StatusRevoked, Effective: now})
+		w.say(shanghai, police, 0, statuslog.Event{
+			Kind:      statuslog.KindSeal,
+			Status:    statuslog.StatusRevoked,
+			Effective: now,
+		})
 	}, verdict.Valid, nil},
 
 	{"suspended, at the end of grace", func(w *world) {
@@ -109,7 +128,12 @@ var statusRows = []row{
 	}, verdict.Invalid, codes{verdict.Expired, verdict.PastGrace}},
 
 	{"no status log", func(w *world) { w.noReader = true }, verdict.Indeterminate, codes{verdict.StatusNotConfigured}},
-	{"status log unreadable", func(w *world) { w.breakLog(shanghai, statuslog.KindCredential, credentialSubject()) }, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
+	{
+		"status log unreadable",
+		func(w *world) { w.breakLog(shanghai, statuslog.KindCredential, credentialSubject()) },
+		verdict.Indeterminate,
+		codes{verdict.StatusUnavailable},
+	},
 	{"no status log, no coverage stated", func(w *world) {
 		w.noReader = true
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone}
@@ -120,31 +144,66 @@ var statusRows = []row{
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 	}, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
 	{"asked about the first second that is held", func(w *world) { w.historyFrom = now }, verdict.Valid, nil},
-	{"asked about a second before", func(w *world) { w.historyFrom = now + 1 }, verdict.Indeterminate, codes{verdict.HistoryNotHeld}},
+	{
+		"asked about a second before",
+		func(w *world) { w.historyFrom = now + 1 },
+		verdict.Indeterminate,
+		codes{verdict.HistoryNotHeld},
+	},
 	{"asked about a second before, a final status is known", func(w *world) {
 		w.historyFrom = now + 1
 		is(statuslog.StatusRevoked)(w)
 	},
 		verdict.Invalid, codes{verdict.CredentialRevoked, verdict.HistoryNotHeld}},
 	{"asked about now and skew", func(w *world) { w.q.ValidAt = now + 60 }, verdict.Valid, nil},
-	{"asked about a second beyond skew", func(w *world) { w.q.ValidAt = now + 61 }, verdict.Indeterminate, codes{verdict.ValidAtInFuture}},
+	{
+		"asked about a second beyond skew",
+		func(w *world) { w.q.ValidAt = now + 61 },
+		verdict.Indeterminate,
+		codes{verdict.ValidAtInFuture},
+	},
 }
 
 var coverageRows = []row{
-	{"absent, covered since the requested time", func(w *world) { w.police().StatusCoverage.Since = now }, verdict.Valid, nil},
-	{"absent, covered a second later", func(w *world) { w.police().StatusCoverage.Since = now + 1 }, verdict.Indeterminate, codes{verdict.StatusNotCovered}},
+	{
+		"absent, covered since the requested time",
+		func(w *world) { w.police().StatusCoverage.Since = now },
+		verdict.Valid,
+		nil,
+	},
+	{
+		"absent, covered a second later",
+		func(w *world) { w.police().StatusCoverage.Since = now + 1 },
+		verdict.Indeterminate,
+		codes{verdict.StatusNotCovered},
+	},
 	{"revoked before the coverage: known events count", func(w *world) {
 		w.police().StatusCoverage.Since = now + 1
 		is(statuslog.StatusRevoked)(w)
 	},
 		verdict.Invalid, codes{verdict.CredentialRevoked}},
-	{"absent, no coverage", func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} }, verdict.Valid, codes{verdict.StatusNotPublished}},
+	{
+		"absent, no coverage",
+		func(w *world) { w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone} },
+		verdict.Valid,
+		codes{verdict.StatusNotPublished},
+	},
 	{"revoked, no coverage: known events count", func(w *world) {
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone}
 		is(statuslog.StatusRevoked)(w)
 	}, verdict.Invalid, codes{verdict.CredentialRevoked}},
-	{"no handle, covered", func(w *world) { w.c.Handle = nil }, verdict.Indeterminate, codes{verdict.StatusSubjectMissing}},
-	{"handle of another length", func(w *world) { w.c.Handle = w.c.Handle[:15] }, verdict.Indeterminate, codes{verdict.StatusSubjectMissing}},
+	{
+		"no handle, covered",
+		func(w *world) { w.c.Handle = nil },
+		verdict.Indeterminate,
+		codes{verdict.StatusSubjectMissing},
+	},
+	{
+		"handle of another length",
+		func(w *world) { w.c.Handle = w.c.Handle[:15] },
+		verdict.Indeterminate,
+		codes{verdict.StatusSubjectMissing},
+	},
 	{"no handle, no coverage", func(w *world) {
 		w.c.Handle = nil
 		w.police().StatusCoverage = list.Coverage{Kind: list.CoverageNone}
@@ -154,7 +213,12 @@ var coverageRows = []row{
 func certificateIs(der []byte, authority string, s statuslog.Status, t trust.Time) func(w *world) {
 	return func(w *world) {
 		w.carry(keys().deepLeaf, keys().subCA.Raw)
-		w.say(shanghai, authority, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(der), Status: s, Effective: t})
+		w.say(shanghai, authority, 0, statuslog.Event{
+			Kind:      statuslog.KindCertificate,
+			Subject:   certificateSubject(der),
+			Status:    s,
+			Effective: t,
+		})
 	}
 }
 
@@ -224,24 +288,49 @@ func late(f func(k *keyring) func(w *world)) func(w *world) {
 
 var certificateStatusRows = []row{
 	{"signer's own anchor revoked", func(w *world) {
-		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().police), Status: statuslog.StatusRevoked, Effective: issued})
+		w.say(shanghai, police, 0, statuslog.Event{
+			Kind:      statuslog.KindCertificate,
+			Subject:   certificateSubject(keys().police),
+			Status:    statuslog.StatusRevoked,
+			Effective: issued,
+		})
 	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
 	{"single signer's certificate revoked", func(w *world) {
 		w.singleUnder(keys().police)
-		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().police), Status: statuslog.StatusRevoked, Effective: issued})
+		w.say(shanghai, police, 0, statuslog.Event{
+			Kind:      statuslog.KindCertificate,
+			Subject:   certificateSubject(keys().police),
+			Status:    statuslog.StatusRevoked,
+			Effective: issued,
+		})
 	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
 	{"the CA between anchor and root revoked", func(w *world) {
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, anchor("under-ca", police, keys().leaf))
 		c := claims()
 		c.Anchor = "under-ca"
 		w.c = w.issue(c, keys().leafKey)
-		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().ca.Raw), Status: statuslog.StatusRevoked, Effective: issued})
+		w.say(shanghai, police, 0, statuslog.Event{
+			Kind:      statuslog.KindCertificate,
+			Subject:   certificateSubject(keys().ca.Raw),
+			Status:    statuslog.StatusRevoked,
+			Effective: issued,
+		})
 	}, verdict.Invalid, codes{verdict.CertificateRevoked}},
 	{"a second after the requested time", func(w *world) {
-		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().police), Status: statuslog.StatusRevoked, Effective: now + 1})
+		w.say(shanghai, police, 0, statuslog.Event{
+			Kind:      statuslog.KindCertificate,
+			Subject:   certificateSubject(keys().police),
+			Status:    statuslog.StatusRevoked,
+			Effective: now + 1,
+		})
 	}, verdict.Valid, nil},
 	{"another certificate revoked", func(w *world) {
-		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().second), Status: statuslog.StatusRevoked, Effective: now})
+		w.say(shanghai, police, 0, statuslog.Event{
+			Kind:      statuslog.KindCertificate,
+			Subject:   certificateSubject(keys().second),
+			Status:    statuslog.StatusRevoked,
+			Effective: now,
+		})
 	}, verdict.Valid, nil},
 	{"carried signer revoked", late(func(k *keyring) func(*world) {
 		return certificateIs(k.deepLeaf, police, statuslog.StatusRevoked, issued)
@@ -249,12 +338,27 @@ var certificateStatusRows = []row{
 	{"carried CA revoked", late(func(k *keyring) func(*world) {
 		return certificateIs(k.subCA.Raw, police, statuslog.StatusCancelled, issued)
 	}), verdict.Invalid, codes{verdict.CertificateRevoked}},
-	{"the anchor's CA revoked", late(func(k *keyring) func(*world) { return certificateIs(k.ca.Raw, police, statuslog.StatusRevoked, issued) }), verdict.Invalid, codes{verdict.CertificateRevoked}},
-	{"the national root: the national list decides", late(func(k *keyring) func(*world) { return certificateIs(k.root.Raw, police, statuslog.StatusRevoked, now) }), verdict.Valid, nil},
+	{
+		"the anchor's CA revoked",
+		late(func(k *keyring) func(*world) { return certificateIs(k.ca.Raw, police, statuslog.StatusRevoked, issued) }),
+		verdict.Invalid,
+		codes{verdict.CertificateRevoked},
+	},
+	{
+		"the national root: the national list decides",
+		late(func(k *keyring) func(*world) { return certificateIs(k.root.Raw, police, statuslog.StatusRevoked, now) }),
+		verdict.Valid,
+		nil,
+	},
 	{"revoked by another authority", late(func(k *keyring) func(*world) {
 		return certificateIs(k.deepLeaf, cityHall, statuslog.StatusRevoked, now)
 	}), verdict.Valid, nil},
-	{"valid", late(func(k *keyring) func(*world) { return certificateIs(k.deepLeaf, police, statuslog.StatusValid, now) }), verdict.Valid, nil},
+	{
+		"valid",
+		late(func(k *keyring) func(*world) { return certificateIs(k.deepLeaf, police, statuslog.StatusValid, now) }),
+		verdict.Valid,
+		nil,
+	},
 	{"suspended", late(func(k *keyring) func(*world) {
 		return certificateIs(k.deepLeaf, police, statuslog.StatusSuspended, issued)
 	}), verdict.Invalid, codes{verdict.CertificateSuspended}},
@@ -325,12 +429,34 @@ var certificateStatusRows = []row{
 		w.q.ValidAt = now - 2*day
 	}, verdict.Invalid, codes{verdict.CertificateSuspended}},
 	{"CRL of the root, current", func(w *world) { w.crl(keys().root, now) }, verdict.Valid, nil},
-	{"CRL a second past its next update", func(w *world) { w.crl(keys().root, now-1) }, verdict.Valid, codes{verdict.CRLStale}},
-	{"CRL at the end of grace", func(w *world) { w.crl(keys().root, now-86400) }, verdict.Valid, codes{verdict.CRLStale}},
-	{"CRL past grace", func(w *world) { w.crl(keys().root, now-86401) }, verdict.Indeterminate, codes{verdict.CRLPastGrace}},
+	{
+		"CRL a second past its next update",
+		func(w *world) { w.crl(keys().root, now-1) },
+		verdict.Valid,
+		codes{verdict.CRLStale},
+	},
+	{
+		"CRL at the end of grace",
+		func(w *world) { w.crl(keys().root, now-86400) },
+		verdict.Valid,
+		codes{verdict.CRLStale},
+	},
+	{
+		"CRL past grace",
+		func(w *world) { w.crl(keys().root, now-86401) },
+		verdict.Indeterminate,
+		codes{verdict.CRLPastGrace},
+	},
 	{"CRL past grace, under a key of the CA that only a refused entry has", func(w *world) {
 		w.carry(keys().leaf)
-		template := certs.Template{CommonName: "test CA", Organization: "Hutong test", NotBefore: begin, NotAfter: end, CA: true, PathLen: -1}
+		template := certs.Template{
+			CommonName:   "test CA",
+			Organization: "Hutong test",
+			NotBefore:    begin,
+			NotAfter:     end,
+			CA:           true,
+			PathLen:      -1,
+		}
 		rekeyed := must(certs.Issue(rand.Reader, template, keys().subCAKey.Public(), keys().root, keys().rootKey))
 		w.listRefused(rekeyed)
 		w.crl(holderOf(rekeyed), now-2*day)
@@ -351,7 +477,12 @@ var certificateStatusRows = []row{
 		w.partition(w.police(), keys().root, now)
 		w.crl(keys().root, now-2*day)
 	}, verdict.Valid, nil},
-	{"partition past its next update", func(w *world) { w.partition(w.police(), keys().root, now-1) }, verdict.Valid, codes{verdict.CRLStale}},
+	{
+		"partition past its next update",
+		func(w *world) { w.partition(w.police(), keys().root, now-1) },
+		verdict.Valid,
+		codes{verdict.CRLStale},
+	},
 	{"partition past grace, a CRL without a name current", func(w *world) {
 		w.partition(w.police(), keys().root, now-86401)
 		w.crl(keys().root, now+day)
@@ -363,7 +494,12 @@ var certificateStatusRows = []row{
 		w.partition(&other, keys().root, now-2*day)
 		w.lists[shanghai].Anchors = append(w.lists[shanghai].Anchors, other)
 	}, verdict.Valid, nil},
-	{"partition never fetched", func(w *world) { w.police().CRLs = []string{crlAddress} }, verdict.Indeterminate, codes{verdict.CRLNotLoaded}},
+	{
+		"partition never fetched",
+		func(w *world) { w.police().CRLs = []string{crlAddress} },
+		verdict.Indeterminate,
+		codes{verdict.CRLNotLoaded},
+	},
 	{"partition never fetched, the complete CRL current", func(w *world) {
 		w.police().CRLs = []string{crlAddress}
 		w.crl(keys().root, now)
@@ -373,26 +509,55 @@ var certificateStatusRows = []row{
 	{"delta CRLs ended before the complete CRL", deltaUntil(now - 3601), verdict.Valid, nil},
 	{"CRL past grace, and revoked", func(w *world) {
 		w.crl(keys().root, now-2*day)
-		w.say(shanghai, police, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(keys().police), Status: statuslog.StatusRevoked, Effective: issued})
+		w.say(shanghai, police, 0, statuslog.Event{
+			Kind:      statuslog.KindCertificate,
+			Subject:   certificateSubject(keys().police),
+			Status:    statuslog.StatusRevoked,
+			Effective: issued,
+		})
 	}, verdict.Invalid, codes{verdict.CertificateRevoked, verdict.CRLPastGrace}},
-	{"CRLs unreadable", func(w *world) { w.breakLog(shanghai, statuslog.KindCRL, statuslog.CRLSubject(keys().root, nil)) }, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
+	{
+		"CRLs unreadable",
+		func(w *world) { w.breakLog(shanghai, statuslog.KindCRL, statuslog.CRLSubject(keys().root, nil)) },
+		verdict.Indeterminate,
+		codes{verdict.StatusUnavailable},
+	},
 	{"a revocation that no longer counts, asked about an earlier day", func(w *world) {
 		certificateIs(keys().deepLeaf, police, statuslog.StatusRevoked, now)(w)
 		w.void()
 		w.q.ValidAt = now - 1
 	}, verdict.Indeterminate, codes{verdict.StatusInDoubt}},
-	{"other", late(func(k *keyring) func(*world) { return certificateIs(k.deepLeaf, police, statuslog.StatusOther, now) }), verdict.Indeterminate, codes{verdict.CertificateStatusOther}},
-	{"unreadable", func(w *world) { w.breakLog(shanghai, statuslog.KindCertificate, certificateSubject(keys().police)) }, verdict.Indeterminate, codes{verdict.StatusUnavailable}},
+	{
+		"other",
+		late(func(k *keyring) func(*world) { return certificateIs(k.deepLeaf, police, statuslog.StatusOther, now) }),
+		verdict.Indeterminate,
+		codes{verdict.CertificateStatusOther},
+	},
+	{
+		"unreadable",
+		func(w *world) { w.breakLog(shanghai, statuslog.KindCertificate, certificateSubject(keys().police)) },
+		verdict.Indeterminate,
+		codes{verdict.StatusUnavailable},
+	},
 }
 
 var successorSubject = trust.Subject{9, 9}
 
 func transferOut(w *world) {
-	w.say(shanghai, police, 0, statuslog.Event{Status: statuslog.StatusTransferred, Effective: now - day, Successor: &statuslog.Link{Province: zhejiang, Subject: successorSubject}})
+	w.say(shanghai, police, 0, statuslog.Event{
+		Status:    statuslog.StatusTransferred,
+		Effective: now - day,
+		Successor: &statuslog.Link{Province: zhejiang, Subject: successorSubject},
+	})
 }
 
 func transferIn(w *world, from statuslog.Link, effective trust.Time) {
-	w.say(zhejiang, harbour, 0, statuslog.Event{Subject: successorSubject, Status: statuslog.StatusValid, Effective: effective, Predecessor: &from})
+	w.say(zhejiang, harbour, 0, statuslog.Event{
+		Subject:     successorSubject,
+		Status:      statuslog.StatusValid,
+		Effective:   effective,
+		Predecessor: &from,
+	})
 }
 
 func itself() statuslog.Link { return statuslog.Link{Province: shanghai, Subject: credentialSubject()} }
@@ -420,23 +585,46 @@ var transferRows = []row{
 	{"the other side stands in a third province", func(w *world) {
 		transferOut(w)
 		from := itself()
-		w.say(hainan, harbour, 0, statuslog.Event{Subject: successorSubject, Status: statuslog.StatusValid, Effective: now, Predecessor: &from})
+		w.say(hainan, harbour, 0, statuslog.Event{
+			Subject:     successorSubject,
+			Status:      statuslog.StatusValid,
+			Effective:   now,
+			Predecessor: &from,
+		})
 	}, verdict.Indeterminate, codes{verdict.TransferPending}},
 	{"the other side took it back", func(w *world) {
 		transferOut(w)
 		transferIn(w, itself(), now-2)
-		w.say(zhejiang, harbour, 1, statuslog.Event{Subject: successorSubject, Status: statuslog.StatusCancelled, Effective: now - 1, Corrects: &statuslog.EventRef{}})
+		w.say(zhejiang, harbour, 1, statuslog.Event{
+			Subject:   successorSubject,
+			Status:    statuslog.StatusCancelled,
+			Effective: now - 1,
+			Corrects:  &statuslog.EventRef{},
+		})
 	}, verdict.Indeterminate, codes{verdict.TransferPending}},
 	{"the other side's second authority confirms", func(w *world) {
 		transferOut(w)
-		w.say(zhejiang, cityHall, 0, statuslog.Event{Subject: successorSubject, Status: statuslog.StatusValid, Effective: now - 2})
+		w.say(zhejiang, cityHall, 0, statuslog.Event{
+			Subject:   successorSubject,
+			Status:    statuslog.StatusValid,
+			Effective: now - 2,
+		})
 		from := itself()
-		w.say(zhejiang, harbour, 1, statuslog.Event{Subject: successorSubject, Status: statuslog.StatusValid, Effective: now - 2, Predecessor: &from})
+		w.say(zhejiang, harbour, 1, statuslog.Event{
+			Subject:     successorSubject,
+			Status:      statuslog.StatusValid,
+			Effective:   now - 2,
+			Predecessor: &from,
+		})
 	}, verdict.Invalid, codes{verdict.CredentialTransferred}},
 	{"the successor was revoked since: the old one has still ended", func(w *world) {
 		transferOut(w)
 		transferIn(w, itself(), now-2)
-		w.say(zhejiang, harbour, 1, statuslog.Event{Subject: successorSubject, Status: statuslog.StatusRevoked, Effective: now - 1})
+		w.say(zhejiang, harbour, 1, statuslog.Event{
+			Subject:   successorSubject,
+			Status:    statuslog.StatusRevoked,
+			Effective: now - 1,
+		})
 	}, verdict.Invalid, codes{verdict.CredentialTransferred}},
 	{"only the other side: the old one stands", func(w *world) { transferIn(w, itself(), now) }, verdict.Valid, nil},
 	{"without a successor", func(w *world) {
@@ -472,11 +660,26 @@ var dateRows = []row{
 		w.q.ValidAt = now - day + 1
 	}, verdict.Invalid, codes{verdict.Expired}},
 	{"issued this second", func(w *world) { w.c.Issued = now }, verdict.Valid, nil},
-	{"issued by a clock that is as far ahead as clocks may be", func(w *world) { w.c.Issued = now + skew }, verdict.Valid, nil},
-	{"issued a second further ahead", func(w *world) { w.c.Issued = now + skew + 1 }, verdict.Invalid, codes{verdict.NotYetValid}},
+	{
+		"issued by a clock that is as far ahead as clocks may be",
+		func(w *world) { w.c.Issued = now + skew },
+		verdict.Valid,
+		nil,
+	},
+	{
+		"issued a second further ahead",
+		func(w *world) { w.c.Issued = now + skew + 1 },
+		verdict.Invalid,
+		codes{verdict.NotYetValid},
+	},
 	{"valid from this second", func(w *world) { w.c.NotBefore = now }, verdict.Valid, nil},
 	{"valid from as far ahead as clocks may be", func(w *world) { w.c.NotBefore = now + skew }, verdict.Valid, nil},
-	{"valid from a second later", func(w *world) { w.c.NotBefore = now + skew + 1 }, verdict.Invalid, codes{verdict.NotYetValid}},
+	{
+		"valid from a second later",
+		func(w *world) { w.c.NotBefore = now + skew + 1 },
+		verdict.Invalid,
+		codes{verdict.NotYetValid},
+	},
 	{"valid from before its issue, asked about the day between", func(w *world) {
 		w.c.NotBefore = issued - day
 		w.q.ValidAt = issued - skew - 1
@@ -531,7 +734,12 @@ var freshnessRows = []row{
 		w.q.AcceptStale = true
 	}, verdict.Indeterminate, codes{verdict.PastGrace}},
 	{"trust list at its next update", func(w *world) { w.lists[shanghai].NextUpdate = now }, verdict.Valid, nil},
-	{"trust list a second later", func(w *world) { w.lists[shanghai].NextUpdate = now - 1 }, verdict.Indeterminate, codes{verdict.StaleTrustList}},
+	{
+		"trust list a second later",
+		func(w *world) { w.lists[shanghai].NextUpdate = now - 1 },
+		verdict.Indeterminate,
+		codes{verdict.StaleTrustList},
+	},
 	{"trust list at the end of grace", func(w *world) {
 		w.lists[shanghai].NextUpdate = now - day
 		w.lists[shanghai].Issued = now - 2*day
@@ -541,26 +749,56 @@ var freshnessRows = []row{
 		w.lists[shanghai].Issued = now - 2*day
 	}, verdict.Indeterminate, codes{verdict.PastGrace}},
 	{"national list at its next update", func(w *world) { w.national.NextUpdate = now }, verdict.Valid, nil},
-	{"national list a second later", func(w *world) { w.national.NextUpdate = now - 1 }, verdict.Indeterminate, codes{verdict.StaleNationalList}},
+	{
+		"national list a second later",
+		func(w *world) { w.national.NextUpdate = now - 1 },
+		verdict.Indeterminate,
+		codes{verdict.StaleNationalList},
+	},
 	{"national list past grace", func(w *world) {
 		w.national.NextUpdate = now - day - 1
 		w.national.Issued = now - 2*day
 	}, verdict.Indeterminate, codes{verdict.PastGrace}},
-	{"rules in force that this program does not know", func(w *world) { w.national.Policy.FormatVersion = national.NewestFormat + 1 }, verdict.Indeterminate, codes{verdict.FormatNotRead}},
+	{
+		"rules in force that this program does not know",
+		func(w *world) { w.national.Policy.FormatVersion = national.NewestFormat + 1 },
+		verdict.Indeterminate,
+		codes{verdict.FormatNotRead},
+	},
 	{"the worst part counts: list past grace, head stale", func(w *world) {
 		w.lists[shanghai].NextUpdate = now - day - 1
 		w.lists[shanghai].Issued = now - 2*day
 		stale(w)
 		w.q.AcceptStale = true
 	}, verdict.Indeterminate, codes{verdict.PastGrace}},
-	{"contested national list", func(w *world) { w.contested = true }, verdict.Indeterminate, codes{verdict.NationalListContested}},
+	{
+		"contested national list",
+		func(w *world) { w.contested = true },
+		verdict.Indeterminate,
+		codes{verdict.NationalListContested},
+	},
 	{"contested national list, accepted", func(w *world) {
 		w.contested = true
 		w.q.AcceptStale = true
 	}, verdict.Valid, codes{verdict.StaleAccepted}},
-	{"the province's head names a newer national list", func(w *world) { w.heads[shanghai].NationalList.Sequence = 2 }, verdict.Indeterminate, codes{verdict.NationalListBehind}},
-	{"another province's head names a newer national list", func(w *world) { w.heads[zhejiang].NationalList.Sequence = 2 }, verdict.Valid, nil},
-	{"equivocating province", func(w *world) { w.equivocating[shanghai] = true }, verdict.Indeterminate, codes{verdict.ProvinceEquivocating}},
+	{
+		"the province's head names a newer national list",
+		func(w *world) { w.heads[shanghai].NationalList.Sequence = 2 },
+		verdict.Indeterminate,
+		codes{verdict.NationalListBehind},
+	},
+	{
+		"another province's head names a newer national list",
+		func(w *world) { w.heads[zhejiang].NationalList.Sequence = 2 },
+		verdict.Valid,
+		nil,
+	},
+	{
+		"equivocating province",
+		func(w *world) { w.equivocating[shanghai] = true },
+		verdict.Indeterminate,
+		codes{verdict.ProvinceEquivocating},
+	},
 	{"equivocating province, accepted", func(w *world) {
 		w.equivocating[shanghai] = true
 		w.q.AcceptStale = true
@@ -580,12 +818,22 @@ var freshnessRows = []row{
 
 var clockRows = []row{
 	{"newest command as far ahead as skew", func(w *world) { w.newest = now + 60 }, verdict.Valid, nil},
-	{"newest command a second further", func(w *world) { w.newest = now + 61 }, verdict.Indeterminate, codes{verdict.ClockInDoubt, verdict.ClockInDoubt}},
+	{
+		"newest command a second further",
+		func(w *world) { w.newest = now + 61 },
+		verdict.Indeterminate,
+		codes{verdict.ClockInDoubt, verdict.ClockInDoubt},
+	},
 	{"revoked at a moment that this clock has not reached", func(w *world) {
 		w.newest = now + 60
 		w.state(statuslog.StatusRevoked, now+30)
 	}, verdict.Invalid, codes{verdict.CredentialRevoked}},
-	{"in doubt", func(w *world) { w.q.ClockInDoubt = true }, verdict.Indeterminate, codes{verdict.ClockInDoubt, verdict.ClockInDoubt}},
+	{
+		"in doubt",
+		func(w *world) { w.q.ClockInDoubt = true },
+		verdict.Indeterminate,
+		codes{verdict.ClockInDoubt, verdict.ClockInDoubt},
+	},
 	{"in doubt, expired: unknown", func(w *world) {
 		w.q.ClockInDoubt = true
 		w.c.Expires = now - 1
@@ -612,7 +860,12 @@ type countedLogs struct {
 	lookups int
 }
 
-func (c *countedLogs) Events(p trust.Province, authority string, k statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+func (c *countedLogs) Events(
+	p trust.Province,
+	authority string,
+	k statuslog.Kind,
+	s trust.Subject,
+) ([]statuslog.Entry, error) {
 	c.lookups++
 	return c.logs.Events(p, authority, k, s)
 }
@@ -625,7 +878,11 @@ func TestLookupsDoNotGrowWithTheAuthorities(t *testing.T) {
 			x.seal.Maker = ofdtest.Holder{Certificate: holderOf(keys().leaf), Key: keys().leafKey}
 		})
 		for i := range authorities {
-			a := anchor(fmt.Sprint("z", i), string(must(identifier.MakeUSCC("11", "310000", fmt.Sprint(10000000+i)))), keys().ca.Raw)
+			a := anchor(
+				fmt.Sprint("z", i),
+				string(must(identifier.MakeUSCC("11", "310000", fmt.Sprint(10000000+i)))),
+				keys().ca.Raw,
+			)
 			a.Roles = []list.Role{list.RoleSealMaker}
 			a.CredentialTypes = []string{}
 			a.Subjects = []string{police}

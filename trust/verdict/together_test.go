@@ -22,7 +22,10 @@ func TestTogether(t *testing.T) {
 	hinted := *good
 	hinted.Anchor = ""
 	all := []*credential.Credential{&forged, good, nil, carried, &short, &hinted, good}
-	want := []verdict.Result{verdict.Invalid, verdict.Valid, verdict.NotRead, verdict.Valid, verdict.Invalid, verdict.Valid, verdict.Valid}
+	want := []verdict.Result{
+		verdict.Invalid, verdict.Valid, verdict.NotRead, verdict.Valid, verdict.Invalid, verdict.Valid,
+		verdict.Valid,
+	}
 	view := w.view()
 	found := make([]verdict.Signature, len(all))
 	verdict.VerifyTogether(view, all, found)
@@ -31,7 +34,8 @@ func TestTogether(t *testing.T) {
 		for j := range found { // also with the results of the others
 			q.Signature = found[j]
 			if got := verdict.Judge(view, &w.log, c, q); got.Result != want[i] {
-				t.Errorf("credential %d with the result of %d is %s %v, want %s", i, j, got.Result, got.Reasons, want[i])
+				t.Errorf("credential %d with the result of %d is %s %v, want %s",
+					i, j, got.Result, got.Reasons, want[i])
 			}
 		}
 	}

@@ -19,13 +19,18 @@ func TypeName(face []credential.Claim) string {
 	for _, field := range [...]fields.Field{fields.TypeName, fields.Title} {
 		for _, c := range face {
 			namesHolder := func(h credential.Claim) bool {
-				return h.Value != "" && strings.Contains(c.Value, h.Value) && slices.Contains([]fields.Field{fields.HolderName, fields.PersonName}, fields.Of(h.Name))
+				return h.Value != "" &&
+					strings.Contains(c.Value, h.Value) &&
+					slices.Contains([]fields.Field{fields.HolderName, fields.PersonName}, fields.Of(h.Name))
 			}
 			if fields.Of(c.Name) != field {
 				continue
 			}
 			n := utf8.RuneCountInString(c.Value)
-			if n > 0 && n <= maxTypeName && !strings.ContainsAny(c.Value, "0123456789") && !slices.ContainsFunc(face, namesHolder) {
+			if n > 0 &&
+				n <= maxTypeName &&
+				!strings.ContainsAny(c.Value, "0123456789") &&
+				!slices.ContainsFunc(face, namesHolder) {
 				return c.Value
 			}
 			break
@@ -43,7 +48,10 @@ func (v *Verdict) nameByFace(n *national.Document, face []credential.Claim) {
 	c := v.Credential
 	name := TypeName(face)
 	if other, poses := n.NameCollision(c.Type, name); poses && v.Outcome(StepGrant) == Passed {
-		v.report(TypeNameMismatch, "it has the name of "+typeLabel(n, other.Code)+", and the type "+typeLabel(n, c.Type))
+		v.report(
+			TypeNameMismatch,
+			"it has the name of "+typeLabel(n, other.Code)+", and the type "+typeLabel(n, c.Type),
+		)
 		return
 	}
 	c.TypeName = name

@@ -77,7 +77,8 @@ func (o *unlistedCredential) judgeContent() {
 	}
 	for _, f := range o.cred.Sealed.CheckSeals(credential.SealTrust{Now: o.in.Now, Skew: o.skew}) {
 		r := reasons[Finding(f.Code)]
-		if r.Code == signatureInvalid.Code || (r.Outcome == Unknown && !slices.Contains([]Finding{SealUndecided, OtherSignatureOpen}, r.Finding)) {
+		if r.Code == signatureInvalid.Code ||
+			(r.Outcome == Unknown && !slices.Contains([]Finding{SealUndecided, OtherSignatureOpen}, r.Finding)) {
 			o.v.report(r.Finding, f.Detail)
 		}
 	}
@@ -102,13 +103,17 @@ func (o *unlistedCredential) judgeListedKey() {
 		for i := range signers {
 			s := &signers[i]
 			home := slices.Contains(o.homes, s.anchor.Province)
-			if home && o.listedForOthers(*s) { // its grant and its statuses concern that authority; judgeRevocations finds a theft
+			// its grant and its statuses concern that authority; judgeRevocations finds a theft
+			if home && o.listedForOthers(*s) {
 				o.shared = true
 				continue
 			}
-			o.doubt("its signer is listed as %s of %s, which does not cover this credential", s.anchor.ID, s.anchor.Province)
+			o.doubt("its signer is listed as %s of %s, which does not cover this credential",
+				s.anchor.ID, s.anchor.Province)
 			if home {
-				o.keep(o.assess(s), func(r Reason) bool { return r.Outcome == Failed && (r.Step == StepStanding || r.Step == StepStatus) })
+				o.keep(o.assess(s), func(r Reason) bool {
+					return r.Outcome == Failed && (r.Step == StepStanding || r.Step == StepStatus)
+				})
 			}
 		}
 		if len(signers) > 0 {
@@ -134,7 +139,9 @@ func (o *unlistedCredential) judgeRevocations() {
 		for _, code := range o.view.Codes() {
 			p := o.view.Provinces[code]
 			home := slices.Contains(o.homes, code)
-			knows := func(c *certs.Certificate) bool { return len(p.CAs(c.Issuer())) > 0 || len(p.ListedKey(c).Stolen) > 0 }
+			knows := func(c *certs.Certificate) bool {
+				return len(p.CAs(c.Issuer())) > 0 || len(p.ListedKey(c).Stolen) > 0
+			}
 			if p.Counts() && (home || slices.ContainsFunc(o.path, knows)) {
 				o.judgeKey(&keyUse{signing: o.signingIn(p), path: o.path, authorities: o.authoritiesIn(code)}, home)
 			}
@@ -192,10 +199,15 @@ func (o *unlistedCredential) judgeRefused() (found bool) {
 // judgeEntry keeps what an entry that was not used says against its signer. Removing a stolen signer's root must not hide the theft.
 func (o *unlistedCredential) judgeEntry(code trust.Province, a *list.Anchor) {
 	p := o.view.Provinces[code]
-	replaces := func(other *list.Anchor) bool { // an operator corrects an entry by withdrawing it and listing the certificate again
-		return other.Status == list.Granted && bytes.Equal(other.Certificate, a.Certificate) && other.ID != a.ID && slices.Equal(other.Subjects, a.Subjects)
+	// an operator corrects an entry by withdrawing it and listing the certificate again
+	replaces := func(other *list.Anchor) bool {
+		return other.Status == list.Granted &&
+			bytes.Equal(other.Certificate, a.Certificate) &&
+			other.ID != a.ID &&
+			slices.Equal(other.Subjects, a.Subjects)
 	}
-	if !a.CompromisedSince.IsZero() || list.First(p.List.Select(list.ByCertificate(sm3.Sum(a.Certificate))).Entries(), replaces) == nil {
+	if !a.CompromisedSince.IsZero() ||
+		list.First(p.List.Select(list.ByCertificate(sm3.Sum(a.Certificate))).Entries(), replaces) == nil {
 		o.judgeKey(&keyUse{signing: o.signingIn(p), entry: a, granted: o.issued}, slices.Contains(o.homes, code))
 	}
 }
@@ -203,7 +215,8 @@ func (o *unlistedCredential) judgeEntry(code trust.Province, a *list.Anchor) {
 // The findings of couldSign that are evidence against an unlisted signer, and those that only cast doubt. The others need a listed issuer.
 var (
 	againstKey = []Finding{
-		AnchorWithdrawn, KeyCompromised, KeyCompromisedUnproven, CertificateRevoked, CertificateRevokedUnproven, CertificateSuspended, CertificateSuspendedLater,
+		AnchorWithdrawn, KeyCompromised, KeyCompromisedUnproven, CertificateRevoked, CertificateRevokedUnproven,
+		CertificateSuspended, CertificateSuspendedLater,
 	}
 	doubtsKey = []Finding{KeyInDoubt, StatusInDoubt, CertificateStatusOther, CertificateSuspendedPastGrace}
 )
@@ -226,7 +239,10 @@ func (o *unlistedCredential) judgeKey(use *keyUse, authoritative bool) {
 // refusedCA returns a rejected anchor that issued the carried certificate and has it among its subjects.
 func (o *unlistedCredential) refusedCA(p *registry.Province) (list.RefusedAnchor, bool) {
 	for r := range p.List.Select(list.ByName(o.leaf.Issuer())).Refused() {
-		if r.Certificate != nil && namedAmong(o.leaf, r.Entry.Subjects) && o.in.Budget.Verify(len(o.leaf.Raw)) == nil && o.leaf.VerifiesUnder(r.Certificate) {
+		if r.Certificate != nil &&
+			namedAmong(o.leaf, r.Entry.Subjects) &&
+			o.in.Budget.Verify(len(o.leaf.Raw)) == nil &&
+			o.leaf.VerifiesUnder(r.Certificate) {
 			return *r, true
 		}
 	}
@@ -246,16 +262,22 @@ func (o *unlistedCredential) judgeClaim() {
 	}
 	for _, code := range o.owners {
 		p := listedProvince(o.view, code)
-		listed := renewed && slices.ContainsFunc(o.named, func(a *list.Anchored) bool { return a.IssuesType(o.cred.Type) })
+		listed := renewed &&
+			slices.ContainsFunc(o.named, func(a *list.Anchored) bool { return a.IssuesType(o.cred.Type) })
 		if !listed && o.rulesOut(p) {
-			o.v.once(IssuerRuledOut, fmt.Sprintf("%s has listed all its issuers of the type %s", code, typeLabel(o.view.National, o.cred.Type)))
+			o.v.once(
+				IssuerRuledOut,
+				fmt.Sprintf("%s has listed all its issuers of the type %s",
+					code, typeLabel(o.view.National, o.cred.Type)),
+			)
 			return
 		}
 	}
 	for _, a := range o.anchors {
 		switch {
 		case a.Status != list.Granted || !a.CompromisedSince.IsZero():
-			o.doubt("it claims to be from the authority of %s of %s, which is withdrawn, suspended or compromised", a.ID, a.Province)
+			o.doubt("it claims to be from the authority of %s of %s, which is withdrawn, suspended or compromised",
+				a.ID, a.Province)
 		case !renewed:
 			o.doubt("it claims to be from the authority of %s of %s, which has listed other keys", a.ID, a.Province)
 		}

@@ -26,7 +26,10 @@ func certified(name, code string) ofdtest.Holder {
 	k := keys()
 	key := must(sm2sig.Generate(rand.Reader))
 	t := certs.Template{CommonName: name, OrganizationCode: code, NotBefore: begin, NotAfter: end}
-	return ofdtest.Holder{Certificate: holderOf(must(certs.Issue(rand.Reader, t, key.Public(), k.ca, k.caKey))), Key: key}
+	return ofdtest.Holder{
+		Certificate: holderOf(must(certs.Issue(rand.Reader, t, key.Public(), k.ca, k.caKey))),
+		Key:         key,
+	}
 }
 
 // selfMade returns a signer that has certified its key itself.
@@ -37,7 +40,10 @@ func selfMade(name, code string, key *sm2sig.PrivateKey) ofdtest.Holder {
 
 // retouched returns the listed CA's leaf with one digit of its name changed.
 func retouched() ofdtest.Holder {
-	return ofdtest.Holder{Certificate: holderOf(bytes.Replace(keys().leaf, []byte("leaf"), []byte("1eaf"), 1)), Key: keys().leafKey}
+	return ofdtest.Holder{
+		Certificate: holderOf(bytes.Replace(keys().leaf, []byte("leaf"), []byte("1eaf"), 1)),
+		Key:         keys().leafKey,
+	}
 }
 
 // paper makes the credential an OFD in the name of an authority, or of none.
@@ -69,7 +75,12 @@ func (w *world) inZhejiang(certificate []byte) *list.Anchor {
 }
 
 func (w *world) revokeCertificate(p trust.Province, authority string, c *certs.Certificate) {
-	w.say(p, authority, 0, statuslog.Event{Kind: statuslog.KindCertificate, Subject: certificateSubject(c.Raw), Status: statuslog.StatusRevoked, Effective: grant})
+	w.say(p, authority, 0, statuslog.Event{
+		Kind:      statuslog.KindCertificate,
+		Subject:   certificateSubject(c.Raw),
+		Status:    statuslog.StatusRevoked,
+		Effective: grant,
+	})
 }
 
 func complete(w *world, p trust.Province) { w.lists[p].CompleteTypes = []string{residence} }
@@ -95,22 +106,57 @@ var (
 )
 
 var unlistedRows = []row{
-	{"file of a province that has not joined", func(w *world) { strangersPaper(w) }, verdict.Indeterminate, notEnrolled},
-	{"the same under a CA that nobody knows", func(w *world) { w.paper(stranger, selfMade("局", stranger, keys().leafKey)) }, verdict.Indeterminate, notEnrolled},
+	{
+		"file of a province that has not joined",
+		func(w *world) { strangersPaper(w) },
+		verdict.Indeterminate,
+		notEnrolled,
+	},
+	{
+		"the same under a CA that nobody knows",
+		func(w *world) { w.paper(stranger, selfMade("局", stranger, keys().leafKey)) },
+		verdict.Indeterminate,
+		notEnrolled,
+	},
 	{"the same while a list of another province is stale", func(w *world) {
 		strangersPaper(w)
 		stale(w)
 	}, verdict.Indeterminate, notEnrolled},
-	{"file of an unlisted authority of a member", func(w *world) { w.paper(unenrolled, certified("局", unenrolled)) }, verdict.Indeterminate, notEnrolled},
+	{
+		"file of an unlisted authority of a member",
+		func(w *world) { w.paper(unenrolled, certified("局", unenrolled)) },
+		verdict.Indeterminate,
+		notEnrolled,
+	},
 	{"the same, the member's list stale", func(w *world) {
 		w.paper(unenrolled, certified("局", unenrolled))
 		stale(w)
 	},
 		verdict.Indeterminate, codes{verdict.IssuerNotEnrolled, verdict.IssuerUnknownInOldList}},
-	{"code of a province that has not joined", func(w *world) { w.codeOfNewKey("440000", stranger) }, verdict.Indeterminate, notEnrolled},
-	{"the same with a certificate", func(w *world) { w.codeOfNewKey("440000", stranger, keys().unlisted) }, verdict.Indeterminate, notEnrolled},
-	{"code of an unknown key", func(w *world) { w.codeOfNewKey(shanghai, unenrolled) }, verdict.Indeterminate, notEnrolled},
-	{"code of an unknown key that names a listed authority", func(w *world) { w.codeOfNewKey(shanghai, police) }, verdict.Indeterminate, inDoubt},
+	{
+		"code of a province that has not joined",
+		func(w *world) { w.codeOfNewKey("440000", stranger) },
+		verdict.Indeterminate,
+		notEnrolled,
+	},
+	{
+		"the same with a certificate",
+		func(w *world) { w.codeOfNewKey("440000", stranger, keys().unlisted) },
+		verdict.Indeterminate,
+		notEnrolled,
+	},
+	{
+		"code of an unknown key",
+		func(w *world) { w.codeOfNewKey(shanghai, unenrolled) },
+		verdict.Indeterminate,
+		notEnrolled,
+	},
+	{
+		"code of an unknown key that names a listed authority",
+		func(w *world) { w.codeOfNewKey(shanghai, police) },
+		verdict.Indeterminate,
+		inDoubt,
+	},
 
 	// What is broken stays invalid.
 	{"unlisted, signature broken", func(w *world) {
@@ -126,21 +172,63 @@ var unlistedRows = []row{
 			x.after = func(f ofdtest.Files) ofdtest.Files { return f.With(pageFile, []byte("<a/>")) }
 		})
 	}, verdict.Invalid, codes{verdict.ContentAltered}},
-	{"unlisted, seal forged", func(w *world) { strangersPaper(w, func(x *sealing) { x.seal.Forge = true }) }, verdict.Invalid, codes{verdict.SealInvalid}},
+	{
+		"unlisted, seal forged",
+		func(w *world) { strangersPaper(w, func(x *sealing) { x.seal.Forge = true }) },
+		verdict.Invalid,
+		codes{verdict.SealInvalid},
+	},
 	{"unlisted, page added", func(w *world) {
 		strangersPaper(w, func(x *sealing) {
-			x.after = func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>")) }
+			x.after = func(f ofdtest.Files) ofdtest.Files {
+				return f.With("Doc_0/Pages/Page_1/Content.xml", []byte("<a/>"))
+			}
 		})
 	}, verdict.Indeterminate, codes{verdict.IssuerNotEnrolled, verdict.ContentNotCovered}},
 
 	// A certificate shows no impersonation.
-	{"listed authority, self-made certificate", func(w *world) { w.paper(police, selfMade("police", "", keys().leafKey)) }, verdict.Indeterminate, inDoubt},
-	{"listed authority only in the self-made certificate", func(w *world) { w.paper("", selfMade("x", police, keys().leafKey)) }, verdict.Indeterminate, inDoubt},
-	{"listed authority, a company's certificate", func(w *world) { w.paper(police, certified("company", stranger)) }, verdict.Indeterminate, inDoubt},
-	{"listed authority, another listed one's renewed certificate", func(w *world) { w.paper(police, certified("harbour", harbour)) }, verdict.Indeterminate, inDoubt},
-	{"listed authority, a certificate without a code", func(w *world) { w.paper(police, certified("somebody", "")) }, verdict.Indeterminate, inDoubt},
-	{"listed authority, its renewed certificate", func(w *world) { w.paper(harbour, certified("港务局", harbour)) }, verdict.Indeterminate, notEnrolled},
-	{"the same, known by its subject", func(w *world) { w.paper(harbour, certified("harbour", "")) }, verdict.Indeterminate, notEnrolled},
+	{
+		"listed authority, self-made certificate",
+		func(w *world) { w.paper(police, selfMade("police", "", keys().leafKey)) },
+		verdict.Indeterminate,
+		inDoubt,
+	},
+	{
+		"listed authority only in the self-made certificate",
+		func(w *world) { w.paper("", selfMade("x", police, keys().leafKey)) },
+		verdict.Indeterminate,
+		inDoubt,
+	},
+	{
+		"listed authority, a company's certificate",
+		func(w *world) { w.paper(police, certified("company", stranger)) },
+		verdict.Indeterminate,
+		inDoubt,
+	},
+	{
+		"listed authority, another listed one's renewed certificate",
+		func(w *world) { w.paper(police, certified("harbour", harbour)) },
+		verdict.Indeterminate,
+		inDoubt,
+	},
+	{
+		"listed authority, a certificate without a code",
+		func(w *world) { w.paper(police, certified("somebody", "")) },
+		verdict.Indeterminate,
+		inDoubt,
+	},
+	{
+		"listed authority, its renewed certificate",
+		func(w *world) { w.paper(harbour, certified("港务局", harbour)) },
+		verdict.Indeterminate,
+		notEnrolled,
+	},
+	{
+		"the same, known by its subject",
+		func(w *world) { w.paper(harbour, certified("harbour", "")) },
+		verdict.Indeterminate,
+		notEnrolled,
+	},
 	{"the same, all issuers listed", func(w *world) {
 		w.paper(harbour, certified("港务局", harbour))
 		complete(w, zhejiang)
@@ -163,8 +251,18 @@ var unlistedRows = []row{
 		w.codeOfNewKey("440000", harbour)
 		w.c.Anchor = "harbour"
 	}, verdict.Indeterminate, inDoubt},
-	{"another province lists the certificate as its own", func(w *world) { w.inZhejiang(strangersPaperUnder(w).Raw) }, verdict.Indeterminate, inDoubt},
-	{"another province lists the certificate as stolen", func(w *world) { stolen(w.inZhejiang(strangersPaperUnder(w).Raw)) }, verdict.Indeterminate, inDoubt},
+	{
+		"another province lists the certificate as its own",
+		func(w *world) { w.inZhejiang(strangersPaperUnder(w).Raw) },
+		verdict.Indeterminate,
+		inDoubt,
+	},
+	{
+		"another province lists the certificate as stolen",
+		func(w *world) { stolen(w.inZhejiang(strangersPaperUnder(w).Raw)) },
+		verdict.Indeterminate,
+		inDoubt,
+	},
 	{"another province withdraws the CA for that subject", func(w *world) {
 		strangersPaper(w)
 		a := w.inZhejiang(keys().ca.Raw)
@@ -288,7 +386,12 @@ func TestClaimed(t *testing.T) {
 	strangersPaper(w)
 	v := w.judge()
 	c := v.Claimed
-	if c.Name != "某市市场监督管理局" || c.Authority != stranger || !c.Signed || !c.ChainsToRoot || c.Seal == "" || !strings.Contains(c.CertifiedBy, "test CA") {
+	if c.Name != "某市市场监督管理局" ||
+		c.Authority != stranger ||
+		!c.Signed ||
+		!c.ChainsToRoot ||
+		c.Seal == "" ||
+		!strings.Contains(c.CertifiedBy, "test CA") {
 		t.Errorf("claimed = %+v, want the certificate's name and CA, the code and the seal, signed and chained", c)
 	}
 	if v.Issuer != nil || v.Credential.Face != nil || v.Credential.TypeName != "" {

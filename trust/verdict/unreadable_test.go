@@ -30,22 +30,47 @@ var unreadableRows = []struct {
 	{"no payload", decodeError("https://example.org/"), verdict.NotRead, verdict.NotAQRPayload},
 	{"another prefix", decodeError("XX1:NCF"), verdict.NotRead, verdict.WrongPrefix},
 	{"not base45", decodeError("HT1:~~~"), verdict.NotRead, verdict.BadBase45},
-	{"not compressed", decodeError("HT1:" + qrcodetest.Base45([]byte("not a zlib stream"))), verdict.NotRead, verdict.BadCompression},
+	{
+		"not compressed",
+		decodeError("HT1:" + qrcodetest.Base45([]byte("not a zlib stream"))),
+		verdict.NotRead,
+		verdict.BadCompression,
+	},
 	{"not COSE", &qrcode.Error{Stage: qrcode.StageCOSE}, verdict.NotRead, verdict.BadCOSE},
-	{"bad claims", fmt.Errorf("reading: %w", &qrcode.Error{Stage: qrcode.StageClaims, Detail: "exp"}), verdict.NotRead, verdict.BadClaims},
+	{
+		"bad claims",
+		fmt.Errorf("reading: %w", &qrcode.Error{Stage: qrcode.StageClaims, Detail: "exp"}),
+		verdict.NotRead,
+		verdict.BadClaims,
+	},
 	{"a stage nobody knows", &qrcode.Error{Stage: "expired"}, verdict.NotRead, verdict.Malformed},
 	{"a refusal", trust.Refuse(trust.Malformed, "x"), verdict.NotRead, verdict.Malformed},
 	{"a refusal for size", trust.Refuse(trust.TooLarge, "x"), verdict.NotRead, verdict.TooLarge},
 	{"a receipt", credential.Receipt("HR1:"), verdict.NotRead, verdict.IsAReceipt},
 	{"a picture without a code", fmt.Errorf("looking: %w", credential.ErrNoCode), verdict.NotRead, verdict.NoCode},
 	{"a picture of two codes", credential.ErrManyCodes, verdict.NotRead, verdict.SeveralCodes},
-	{"a file without a signature", fmt.Errorf("reading: %w", credential.ErrUnsigned), verdict.NotRead, verdict.Unsigned},
+	{
+		"a file without a signature",
+		fmt.Errorf("reading: %w", credential.ErrUnsigned),
+		verdict.NotRead,
+		verdict.Unsigned,
+	},
 	{"a PDF that was saved anew", credential.ErrRewritten, verdict.Indeterminate, verdict.FileRewritten},
 	{"an encrypted PDF", credential.ErrEncrypted, verdict.NotRead, verdict.FileEncrypted},
 	{"a bare RSA signature", credential.ErrBareRSA, verdict.Indeterminate, verdict.AlgorithmNotAccepted},
-	{"another known form", fmt.Errorf("reading: %w", credential.UnacceptedForm("x")), verdict.NotRead, verdict.FormNotAccepted},
+	{
+		"another known form",
+		fmt.Errorf("reading: %w", credential.UnacceptedForm("x")),
+		verdict.NotRead,
+		verdict.FormNotAccepted,
+	},
 	{"a file of another kind", credential.ErrUnknown, verdict.NotRead, verdict.NotACredential},
-	{"a PDF", fmt.Errorf("reading: %w", credential.NotCredential("a PDF document")), verdict.NotRead, verdict.NotACredential},
+	{
+		"a PDF",
+		fmt.Errorf("reading: %w", credential.NotCredential("a PDF document")),
+		verdict.NotRead,
+		verdict.NotACredential,
+	},
 	{"a picture that no reader reads", credential.UnsupportedImage("HEIC"), verdict.NotRead, verdict.UnsupportedImage},
 	{"an archive of two credentials", credential.ErrSeveral, verdict.NotRead, verdict.SeveralCredentials},
 	{"too costly a file", fmt.Errorf("reading: %w", budget.ErrSpent), verdict.Indeterminate, verdict.TooCostly},
@@ -58,7 +83,8 @@ var unreadableRows = []struct {
 func TestOnlyDamagedScansAreRepeated(t *testing.T) {
 	for _, r := range verdict.Table() {
 		again := strings.Contains(r.Advice.EN, "Scan the code again") || strings.Contains(r.Advice.ZH, "重新扫描")
-		if r.Step == verdict.StepStructure && again != (r.Finding == verdict.BadBase45 || r.Finding == verdict.BadCompression) {
+		if r.Step == verdict.StepStructure &&
+			again != (r.Finding == verdict.BadBase45 || r.Finding == verdict.BadCompression) {
 			t.Errorf("the advice of %s is %q", r.Finding, r.Advice.EN)
 		}
 	}
@@ -75,7 +101,10 @@ func TestUnreadable(t *testing.T) {
 		})
 	}
 	// Every stage of the QR reader has its own code.
-	for _, stage := range []qrcode.Stage{qrcode.StageSize, qrcode.StagePayload, qrcode.StagePrefix, qrcode.StageBase45, qrcode.StageCompression, qrcode.StageCOSE, qrcode.StageClaims} {
+	for _, stage := range []qrcode.Stage{
+		qrcode.StageSize, qrcode.StagePayload, qrcode.StagePrefix, qrcode.StageBase45, qrcode.StageCompression,
+		qrcode.StageCOSE, qrcode.StageClaims,
+	} {
 		v := verdict.Unreadable(nil, &qrcode.Error{Stage: stage}, verdict.Input{Now: now})
 		if v.Has(verdict.Malformed) {
 			t.Errorf("Unreadable of stage %s = %v, want a code of its own", stage, findingsOf(v))

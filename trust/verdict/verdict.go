@@ -68,7 +68,9 @@ const (
 
 const steps = int(StepFreshness)
 
-var stepNames = [steps + 1]string{"", "structure", "signature", "chain", "standing", "grant", "format", "dates", "status", "freshness"}
+var stepNames = [steps + 1]string{
+	"", "structure", "signature", "chain", "standing", "grant", "format", "dates", "status", "freshness",
+}
 
 // String returns the step's name.
 func (s Step) String() string {
@@ -85,11 +87,16 @@ const MaxWork = budget.Second
 // A Request is what a client asks to have verified. It travels unchanged from the command line or the HTTP API to Judge.
 // The JSON tags are the only list of parameters: queries, forms and batch lines use the same names.
 type Request struct {
-	Credential  string     `json:"credential"`           // the text of a QR code, or a file (base64 in JSON); Judge gets it parsed
-	As          string     `json:"as,omitzero"`          // the extension under which a person opens the file: zip, eml and json are unwrapped; pdf and html must match
-	ValidAt     trust.Time `json:"validAt,omitzero"`     // the time to judge at; default: now, or the newest committed time if that is later
-	AcceptStale bool       `json:"acceptStale,omitzero"` // accept stale evidence within its grace period; the verdict notes it
-	Disclose    bool       `json:"disclose,omitzero"`    // include the face claims (personal data) if the credential is intact; this leaves a record
+	// the text of a QR code, or a file (base64 in JSON); Judge gets it parsed
+	Credential string `json:"credential"`
+	// the extension under which a person opens the file: zip, eml and json are unwrapped; pdf and html must match
+	As string `json:"as,omitzero"`
+	// the time to judge at; default: now, or the newest committed time if that is later
+	ValidAt trust.Time `json:"validAt,omitzero"`
+	// accept stale evidence within its grace period; the verdict notes it
+	AcceptStale bool `json:"acceptStale,omitzero"`
+	// include the face claims (personal data) if the credential is intact; this leaves a record
+	Disclose bool `json:"disclose,omitzero"`
 
 	// CauseOnly limits Disclose to the cause of an annotated copy. It is no parameter: the sharing interfaces set it.
 	CauseOnly bool `json:"-"`
@@ -102,12 +109,18 @@ type Request struct {
 	Case       string `json:"case,omitzero" batch:"shared"`       // the requester's number of the case
 
 	// These are demands. A credential of any format is valid only if it is known to meet them all.
-	Province     string `json:"province,omitzero" batch:"shared"`     // demands this issuing province; it chooses among a code's candidates
-	Pattern      string `json:"pattern,omitzero" batch:"shared"`      // demands a province's own code of this pattern
-	Type         string `json:"type,omitzero" batch:"shared"`         // demands a credential of this type (GB/T 36902)
-	HolderName   string `json:"holderName,omitzero" batch:"shared"`   // demands this holder; send it in a body, not in a URL
-	HolderNumber string `json:"holderNumber,omitzero" batch:"shared"` // likewise
-	NumberType   string `json:"numberType,omitzero" batch:"shared"`   // of HolderNumber; a missing type agrees with any
+	// demands this issuing province; it chooses among a code's candidates
+	Province string `json:"province,omitzero" batch:"shared"`
+	// demands a province's own code of this pattern
+	Pattern string `json:"pattern,omitzero" batch:"shared"`
+	// demands a credential of this type (GB/T 36902)
+	Type string `json:"type,omitzero" batch:"shared"`
+	// demands this holder; send it in a body, not in a URL
+	HolderName string `json:"holderName,omitzero" batch:"shared"`
+	// likewise
+	HolderNumber string `json:"holderNumber,omitzero" batch:"shared"`
+	// of HolderNumber; a missing type agrees with any
+	NumberType string `json:"numberType,omitzero" batch:"shared"`
 
 	// These select the View that the caller passes to Judge. All lines of a batch share them.
 	Consistency string `json:"consistency,omitzero" batch:"shared"` // local (default) or linearizable
@@ -117,32 +130,46 @@ type Request struct {
 // An Input is a Request together with the values that the verifier supplies and a client must not control.
 type Input struct {
 	Request
-	Now          trust.Time           // the verifier's clock
-	ClockInDoubt bool                 // Now is unreliable
-	Offline      bool                 // the verifier has an offline pack: it has no subject keys, and never reports a revocation as certain
-	SubjectKeys  registry.SubjectKeys // for credentials that have an identifier; may be nil
-	Budget       *budget.Budget       // shared with parsing the credential; nil means unlimited
-	Signature    Signature            // the result of VerifyTogether; if zero, Judge verifies the signature itself
+	// the verifier's clock
+	Now trust.Time
+	// Now is unreliable
+	ClockInDoubt bool
+	// the verifier has an offline pack: it has no subject keys, and never reports a revocation as certain
+	Offline bool
+	// for credentials that have an identifier; may be nil
+	SubjectKeys registry.SubjectKeys
+	// shared with parsing the credential; nil means unlimited
+	Budget *budget.Budget
+	// the result of VerifyTogether; if zero, Judge verifies the signature itself
+	Signature Signature
 }
 
 // A Verdict is the result of a verification. Its JSON form is part of the HTTP API.
 type Verdict struct {
-	Result        Result      `json:"result"`
-	Reasons       []Reason    `json:"reasons"`        // worst outcome first, notes last; empty if there are no findings
-	Checks        []Check     `json:"checks"`         // all steps, in order
-	Basis         Basis       `json:"basis,omitzero"` // signature, or home for the answer about a province's own code
-	Credential    *Credential `json:"credential,omitzero"`
-	Issuer        *Issuer     `json:"issuer,omitzero"`        // present if the signature identified the issuer
-	Home          *HomeAnswer `json:"home,omitzero"`          // present if the basis is home
-	Claimed       *Claimed    `json:"claimed,omitzero"`       // present instead of Issuer if no trust list covers the signer
-	Candidates    []Candidate `json:"candidates,omitzero"`    // whose own code the input may be, if no home was asked
-	Successor     *Successor  `json:"successor,omitzero"`     // the credential that replaced this one
-	StatusSince   trust.Time  `json:"statusSince,omitzero"`   // when a logged status other than valid took effect
-	DisputedSince trust.Time  `json:"disputedSince,omitzero"` // since when the home province examines an objection; never affects the result
-	EvaluatedAt   trust.Time  `json:"evaluatedAt"`
-	ValidAt       trust.Time  `json:"validAt"`
-	Evidence      Evidence    `json:"evidence"`
-	NotFresh      bool        `json:"notFresh,omitzero"` // set by a node or mirror that is not ready or is cut off; never affects the result
+	Result     Result      `json:"result"`
+	Reasons    []Reason    `json:"reasons"`        // worst outcome first, notes last; empty if there are no findings
+	Checks     []Check     `json:"checks"`         // all steps, in order
+	Basis      Basis       `json:"basis,omitzero"` // signature, or home for the answer about a province's own code
+	Credential *Credential `json:"credential,omitzero"`
+	// present if the signature identified the issuer
+	Issuer *Issuer `json:"issuer,omitzero"`
+	// present if the basis is home
+	Home *HomeAnswer `json:"home,omitzero"`
+	// present instead of Issuer if no trust list covers the signer
+	Claimed *Claimed `json:"claimed,omitzero"`
+	// whose own code the input may be, if no home was asked
+	Candidates []Candidate `json:"candidates,omitzero"`
+	// the credential that replaced this one
+	Successor *Successor `json:"successor,omitzero"`
+	// when a logged status other than valid took effect
+	StatusSince trust.Time `json:"statusSince,omitzero"`
+	// since when the home province examines an objection; never affects the result
+	DisputedSince trust.Time `json:"disputedSince,omitzero"`
+	EvaluatedAt   trust.Time `json:"evaluatedAt"`
+	ValidAt       trust.Time `json:"validAt"`
+	Evidence      Evidence   `json:"evidence"`
+	// set by a node or mirror that is not ready or is cut off; never affects the result
+	NotFresh bool `json:"notFresh,omitzero"`
 
 	// Subject is the credential's subject in the status log, or zero if unknown. It serves records of use and is never sent to clients,
 	// because it would make uses of a credential linkable.
@@ -174,25 +201,35 @@ type Check struct {
 
 // A Credential repeats the credential's own claims. They are unverified unless the signature step passed.
 type Credential struct {
-	Format       string         `json:"format"`
-	Type         string         `json:"type,omitzero"`
-	TypeName     string         `json:"typeName,omitzero"`   // from the national catalogue; for a type that it lacks, from the signed face
-	TypeNameEN   string         `json:"typeNameEn,omitzero"` // from the national catalogue
-	Identified   bool           `json:"identified,omitzero"` // it carries a 证照标识, so its home can be asked about it
-	Identifier   string         `json:"identifier,omitzero"` // that 证照标识; only with disclose
+	Format string `json:"format"`
+	Type   string `json:"type,omitzero"`
+	// from the national catalogue; for a type that it lacks, from the signed face
+	TypeName string `json:"typeName,omitzero"`
+	// from the national catalogue
+	TypeNameEN string `json:"typeNameEn,omitzero"`
+	// it carries a 证照标识, so its home can be asked about it
+	Identified bool `json:"identified,omitzero"`
+	// that 证照标识; only with disclose
+	Identifier   string         `json:"identifier,omitzero"`
 	Province     trust.Province `json:"province,omitzero"`
 	Digest       trust.Digest   `json:"digest"`
 	Issued       trust.Time     `json:"issued,omitzero"`
 	NotBefore    trust.Time     `json:"notBefore,omitzero"`
 	Expires      trust.Time     `json:"expires,omitzero"`
 	Presentation bool           `json:"presentation"`
-	Copy         *Copy          `json:"copy,omitzero"`        // present for an annotated copy
-	SealedBytes  uint64         `json:"sealedBytes,omitzero"` // of a PDF that was changed after sealing: its first so many bytes are the sealed version
-	Defects      []Defect       `json:"defects,omitzero"`
-	Intact       bool           `json:"intact,omitzero"`    // a listed issuer's signature covers what it shows, so it can be disclosed
-	Counter      []Claim        `json:"counter,omitzero"`   // the fields that its province shows without a request; never if it is invalid
-	Disclosed    bool           `json:"disclosed,omitzero"` // it is intact, and the request had disclose
-	Face         []Claim        `json:"face,omitzero"`      // only if disclosed
+	// present for an annotated copy
+	Copy *Copy `json:"copy,omitzero"`
+	// of a PDF that was changed after sealing: its first so many bytes are the sealed version
+	SealedBytes uint64   `json:"sealedBytes,omitzero"`
+	Defects     []Defect `json:"defects,omitzero"`
+	// a listed issuer's signature covers what it shows, so it can be disclosed
+	Intact bool `json:"intact,omitzero"`
+	// the fields that its province shows without a request; never if it is invalid
+	Counter []Claim `json:"counter,omitzero"`
+	// it is intact, and the request had disclose
+	Disclosed bool `json:"disclosed,omitzero"`
+	// only if disclosed
+	Face []Claim `json:"face,omitzero"`
 }
 
 // A Copy contains the annotations of an annotated copy (加注件).
@@ -259,7 +296,13 @@ type LogVersion struct {
 
 // newVerdict returns a verdict with all steps skipped.
 func newVerdict(in Input) *Verdict {
-	return &Verdict{Basis: BySignature, EvaluatedAt: in.Now, ValidAt: in.validAt(), Reasons: []Reason{}, Checks: slices.Clone(skipped[:])}
+	return &Verdict{
+		Basis:       BySignature,
+		EvaluatedAt: in.Now,
+		ValidAt:     in.validAt(),
+		Reasons:     []Reason{},
+		Checks:      slices.Clone(skipped[:]),
+	}
 }
 
 var skipped = func() (checks [steps]Check) {

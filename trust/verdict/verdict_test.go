@@ -43,10 +43,12 @@ func TestJSON(t *testing.T) {
 		`{"step":8,"name":"status","outcome":"failed","code":"credential-revoked","detail":"revoked since 2026-05-31T00:00:00Z"},` +
 		`{"step":9,"name":"freshness","outcome":"passed","code":"stale-accepted","detail":"head, since 2026-05-31T23:59:59Z"}],` +
 		`"basis":"signature",` +
-		`"credential":{"format":"HT1","type":"11310000000000000X001","province":"310000","digest":"` + w.c.Digest.String() + `",` +
+		`"credential":{"format":"HT1","type":"11310000000000000X001","province":"310000","digest":"` +
+		w.c.Digest.String() + `",` +
 		`"issued":"2026-05-02T00:00:00Z","expires":"2027-06-01T00:00:00Z","presentation":false,` +
 		`"defects":[{"code":"odd-order","detail":"Keys are out of order."}],"intact":true},` +
-		`"issuer":{"province":"310000","provinceZh":"省","provinceEn":"province","anchor":"police","name":"签发机构 police","authority":"` + police + `","status":"granted"},` +
+		`"issuer":{"province":"310000","provinceZh":"省","provinceEn":"province","anchor":"police","name":"签发机构 police","authority":"` +
+		police + `","status":"granted"},` +
 		`"statusSince":"2026-05-31T00:00:00Z","evaluatedAt":"2026-06-01T00:00:00Z","validAt":"2026-06-01T00:00:00Z",` +
 		`"evidence":{"nationalList":1,"trustList":{"epoch":1,"version":1},"head":{"sequence":5,"ageSeconds":301},"log":{"size":9,"position":0}}}`
 	if string(data) != want {
@@ -101,7 +103,11 @@ func TestSuccessorIsTold(t *testing.T) {
 			transferIn(w, itself(), now)
 		},
 		"superseded": func(w *world) {
-			w.say(shanghai, police, 0, statuslog.Event{Status: statuslog.StatusSuperseded, Effective: now, Successor: &link})
+			w.say(shanghai, police, 0, statuslog.Event{
+				Status:    statuslog.StatusSuperseded,
+				Effective: now,
+				Successor: &link,
+			})
 		},
 	} {
 		w := newWorld(t)
@@ -179,31 +185,50 @@ func FuzzJudge(f *testing.F) {
 	w.carry(keys().leaf)
 	view := w.view()
 	good := *w.c
-	f.Add("310000", "ca", good.Type, police, good.KID, int64(issued), int64(now), good.Chain[0], good.Message, good.Signature, int64(now))
+	f.Add(
+		"310000", "ca", good.Type, police, good.KID, int64(issued), int64(now), good.Chain[0], good.Message,
+		good.Signature, int64(now),
+	)
 	f.Add("", "", "", "", []byte{}, int64(0), int64(0), []byte{}, good.Message, good.Signature, int64(0))
-	f.Add("330000", "harbour", health, "x", []byte("12345678"), int64(-1), int64(1)<<62, good.Chain[0][:40], []byte{}, []byte{}, int64(-1)<<62)
-	f.Fuzz(func(t *testing.T, province, anchor, kind, authority string, kid []byte, from, until int64, chain, message, signature []byte, validAt int64) {
-		c := &credential.Credential{
-			Format:    "HT1",
-			Province:  trust.Province(province),
-			Anchor:    anchor,
-			Type:      kind,
-			Authority: authority,
-			Handle:    handle[:],
-			KID:       kid,
-			Issued:    trust.Time(from),
-			Expires:   trust.Time(until),
-			Algorithm: "SM2",
-			Chain:     [][]byte{chain},
-			Message:   message,
-			Signature: signature,
-		}
-		v := verdict.Judge(view, &w.log, c, verdict.Input{Now: now, Request: verdict.Request{ValidAt: trust.Time(validAt)}})
-		checkConsistent(t, v)
-		if v.Result == verdict.Valid && !(bytes.Equal(message, good.Message) && bytes.Equal(signature, good.Signature)) {
-			t.Errorf("Judge of another message = valid")
-		}
-	})
+	f.Add(
+		"330000", "harbour", health, "x", []byte("12345678"), int64(-1), int64(1)<<62, good.Chain[0][:40],
+		[]byte{}, []byte{}, int64(-1)<<62,
+	)
+	f.Fuzz(
+		func(
+			t *testing.T,
+			province, anchor, kind, authority string,
+			kid []byte,
+			from, until int64,
+			chain, message, signature []byte,
+			validAt int64,
+		) {
+			c := &credential.Credential{
+				Format:    "HT1",
+				Province:  trust.Province(province),
+				Anchor:    anchor,
+				Type:      kind,
+				Authority: authority,
+				Handle:    handle[:],
+				KID:       kid,
+				Issued:    trust.Time(from),
+				Expires:   trust.Time(until),
+				Algorithm: "SM2",
+				Chain:     [][]byte{chain},
+				Message:   message,
+				Signature: signature,
+			}
+			v := verdict.Judge(view, &w.log, c, verdict.Input{
+				Now:     now,
+				Request: verdict.Request{ValidAt: trust.Time(validAt)},
+			})
+			checkConsistent(t, v)
+			if v.Result == verdict.Valid &&
+				!(bytes.Equal(message, good.Message) && bytes.Equal(signature, good.Signature)) {
+				t.Errorf("Judge of another message = valid")
+			}
+		},
+	)
 }
 
 // TestCodes checks that every code is well-formed, and that every finding has its own messages.

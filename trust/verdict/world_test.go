@@ -72,7 +72,16 @@ type keyring struct {
 
 var keys = sync.OnceValue(func() *keyring {
 	key := func() *sm2sig.PrivateKey { return must(sm2sig.Generate(rand.Reader)) }
-	k := &keyring{rootKey: key(), caKey: key(), subCAKey: key(), foreignCAKey: key(), policeKey: key(), secondKey: key(), harbourKey: key(), leafKey: key()}
+	k := &keyring{
+		rootKey:      key(),
+		caKey:        key(),
+		subCAKey:     key(),
+		foreignCAKey: key(),
+		policeKey:    key(),
+		secondKey:    key(),
+		harbourKey:   key(),
+		leafKey:      key(),
+	}
 	for i := range k.national {
 		k.national[i] = key()
 		k.listKey[i] = key()
@@ -80,7 +89,14 @@ var keys = sync.OnceValue(func() *keyring {
 	}
 	parse := func(der []byte) *certs.Certificate { return must(certs.Parse(der)) }
 	ca := func(name string, pathLen int) certs.Template {
-		return certs.Template{CommonName: name, Organization: "Hutong test", NotBefore: begin, NotAfter: end, CA: true, PathLen: pathLen}
+		return certs.Template{
+			CommonName:   name,
+			Organization: "Hutong test",
+			NotBefore:    begin,
+			NotAfter:     end,
+			CA:           true,
+			PathLen:      pathLen,
+		}
 	}
 	leaf := func(name, code string) certs.Template {
 		return certs.Template{CommonName: name, OrganizationCode: code, NotBefore: begin, NotAfter: end}
@@ -192,7 +208,11 @@ func newWorld(t testing.TB) *world {
 	}
 	ca := anchor("ca", police, k.ca.Raw)
 	ca.Subjects = []string{police}
-	w.lists[shanghai].Anchors = []list.Anchor{ca, anchor("police", police, k.police), anchor("second", cityHall, k.second)}
+	w.lists[shanghai].Anchors = []list.Anchor{
+		ca,
+		anchor("police", police, k.police),
+		anchor("second", cityHall, k.second),
+	}
 	w.lists[zhejiang].Anchors = []list.Anchor{anchor("harbour", harbour, k.harbour)}
 	w.lists[hainan].Anchors = []list.Anchor{}
 	w.c = w.issue(claims(), k.policeKey)
@@ -292,7 +312,14 @@ func (w *world) view() *registry.View {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	v := registry.View{Own: zhejiang, National: doc, Contested: w.contested, Split: w.split, Newest: w.newest, Provinces: map[trust.Province]*registry.Province{}}
+	v := registry.View{
+		Own:       zhejiang,
+		National:  doc,
+		Contested: w.contested,
+		Split:     w.split,
+		Newest:    w.newest,
+		Provinces: map[trust.Province]*registry.Province{},
+	}
 	for i := range doc.Provinces {
 		entry := &doc.Provinces[i]
 		p := &registry.Province{Code: entry.Code, Entry: entry, Local: entry.Code == zhejiang}
@@ -351,7 +378,12 @@ type logs struct {
 	broken  map[subjectOf]error
 }
 
-func (l *logs) Events(p trust.Province, authority string, k statuslog.Kind, s trust.Subject) (found []statuslog.Entry, err error) {
+func (l *logs) Events(
+	p trust.Province,
+	authority string,
+	k statuslog.Kind,
+	s trust.Subject,
+) (found []statuslog.Entry, err error) {
 	at := subjectOf{p, k, s}
 	if err := l.broken[at]; err != nil {
 		return nil, err
@@ -384,7 +416,12 @@ func (w *world) say(p trust.Province, authority string, position uint64, e statu
 
 // state logs a status for the credential from its own authority.
 func (w *world) state(s statuslog.Status, effective trust.Time) {
-	w.say(shanghai, police, uint64(len(w.log.entries[subjectOf{shanghai, statuslog.KindCredential, credentialSubject()}])), statuslog.Event{Status: s, Effective: effective})
+	w.say(
+		shanghai,
+		police,
+		uint64(len(w.log.entries[subjectOf{shanghai, statuslog.KindCredential, credentialSubject()}])),
+		statuslog.Event{Status: s, Effective: effective},
+	)
 }
 
 func (w *world) breakLog(p trust.Province, k statuslog.Kind, s trust.Subject) {

@@ -22,8 +22,14 @@ const module = "github.com/hutong-project/hutong"
 // inlined lists the packages with the inner loops of signatures and photos. All others are compiled without inlining, which shrinks the
 // download.
 var inlined = []string{
-	"math", "math/bits", "encoding/binary", "image/...", "github.com/makiuchi-d/gozxing/...", "github.com/emmansun/gmsm/internal/sm...",
-	module + "/trust/credential/photo", module + "/trust/offline/pack/golomb",
+	"math",
+	"math/bits",
+	"encoding/binary",
+	"image/...",
+	"github.com/makiuchi-d/gozxing/...",
+	"github.com/emmansun/gmsm/internal/sm...",
+	module + "/trust/credential/photo",
+	module + "/trust/offline/pack/golomb",
 }
 
 func main() {

@@ -78,23 +78,62 @@ func samples() (all []sample) {
 	} {
 		add(roles, "", envelope(payloadType, "{ }"))
 	}
-	add("audit", "audit/310000/a", envelope("application/vnd.hutong.audit-signature+json", `{"log":"310000/a","number":1,"chain":"`+strings.Repeat("1", 64)+`"}`))
+	add(
+		"audit",
+		"audit/310000/a",
+		envelope(
+			"application/vnd.hutong.audit-signature+json",
+			`{"log":"310000/a","number":1,"chain":"`+strings.Repeat("1", 64)+`"}`,
+		),
+	)
 	add("login", "", must(key.Sign([]byte("\"@method\": GET\n\"@signature-params\": (\"@method\")"))))
 
 	c := a.Claims()
 	add("operator status", "", must(a.DraftBatch(1, trusttest.Event(c.Handle, statuslog.StatusRevoked)).Sign(key)))
 	l.EncryptionKey = key.Public()
-	add("operator", "", must(query.NewCipher("440000", key).EncryptAnswer(&query.Answer{Outcome: query.NotFound}, &query.Message{Raw: make([]byte, sm2sig.RawSize)}, &l)))
+	add(
+		"operator",
+		"",
+		must(query.NewCipher("440000", key).EncryptAnswer(&query.Answer{Outcome: query.NotFound}, &query.Message{
+			Raw: make([]byte, sm2sig.RawSize),
+		}, &l)),
+	)
 
-	certificate := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "a", NotBefore: now, NotAfter: now + 1, CA: true}, key))
+	certificate := must(certs.SelfSigned(rand.Reader, certs.Template{
+		CommonName: "a",
+		NotBefore:  now,
+		NotAfter:   now + 1,
+		CA:         true,
+	}, key))
 	add("root ca login", "", certificate)
-	add("root ca", "", must(certs.MakeCRL(certs.CRLTemplate{ThisUpdate: now, NextUpdate: now + 1}, must(certs.Parse(certificate)), key)))
+	add(
+		"root ca",
+		"",
+		must(certs.MakeCRL(
+			certs.CRLTemplate{ThisUpdate: now, NextUpdate: now + 1},
+			must(certs.Parse(certificate)),
+			key,
+		)),
+	)
 	add("tlcp-sign", "", must(key.Sign(make([]byte, 32))))
 	add("tlcp-sign credential", "", must(certs.MakeRequest(rand.Reader, "a", key)))
-	add("tlcp-sign", "", must(key.Sign(slices.Concat(make([]byte, 65), []byte{byte(len(certificate) >> 8), byte(len(certificate))}, certificate))))
+	add(
+		"tlcp-sign",
+		"",
+		must(
+			key.Sign(slices.Concat(make([]byte, 65), []byte{
+				byte(len(certificate) >> 8),
+				byte(len(certificate)),
+			}, certificate)),
+		),
+	)
 
 	add("credential", "", must(qrcode.Encode(c, key, nil)))
-	seal := must(ofdbuild.Sign(ofdbuild.SealInfo{Version: 4, Created: now, From: now, Until: now}.DER(), key, certificate))
+	seal := must(ofdbuild.Sign(
+		ofdbuild.SealInfo{Version: 4, Created: now, From: now, Until: now}.DER(),
+		key,
+		certificate,
+	))
 	add("credential", "", seal)
 	add("credential", "", must(ofdbuild.Document().Seal(seal, key, certificate, now)))
 	return all
@@ -129,7 +168,10 @@ func FuzzSign(f *testing.F) {
 	f.Fuzz(func(t *testing.T, message []byte) {
 		for _, role := range keyclient.AllRoles {
 			s, err := policy.Sign(role, message)
-			if err == nil && !role.Handshake() && strings.HasPrefix(string(message), prefix) && (role != keyclient.RoleHead || s.HighWaterMark == nil) {
+			if err == nil &&
+				!role.Handshake() &&
+				strings.HasPrefix(string(message), prefix) &&
+				(role != keyclient.RoleHead || s.HighWaterMark == nil) {
 				t.Errorf("%s signs %q as %+v", role, message, s)
 			}
 		}

@@ -43,7 +43,10 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 	batch := encode(cbor.Tag{
 		Number: 18,
 		Content: []any{
-			encode(map[int]any{1: statuslog.Algorithm, 4: sum[:], 16: statuslog.PayloadType}), struct{}{}, encode(map[int]int{1: 2, 99: 0}), make([]byte, 64),
+			encode(map[int]any{1: statuslog.Algorithm, 4: sum[:], 16: statuslog.PayloadType}),
+			struct{}{},
+			encode(map[int]int{1: 2, 99: 0}),
+			make([]byte, 64),
 		},
 	})
 	dir := t.TempDir()
@@ -54,18 +57,21 @@ func TestLaterVersionsAreRefused(t *testing.T) {
 	_, _, ofProvince := province.ReadRequest(enveloped(province.RequestType))
 	_, _, ofAuthority := authority.ReadRequest(enveloped(authority.RequestType))
 	for name, err := range map[string]error{
-		"national list":           errOf(national.Read(enveloped(national.PayloadType))),
-		"trust list":              errOf(list.Read(enveloped(list.PayloadType))),
-		"head":                    errOf(head.Read(enveloped(head.PayloadType))),
-		"status batch":            errOf(statuslog.ReadBatch(batch)),
-		"evidence":                errOf(evidence.Read(text)),
-		"pointer":                 errOf(delta.ReadPointer(summed)),
-		"delta":                   errOf(delta.ReadManifest(summed)),
-		"settings":                errOf(settings.Read(enveloped(settings.PayloadType))),
-		"bundle":                  errOf(bundle.ReadManifest(enveloped(bundle.PayloadType))),
-		"publication":             errOf(province.ReadPublication(file)),
-		"key directory":           errOf(province.Load(dir)),
-		"wrapped key":             errOf(keyclient.ParseFile(pem.EncodeToMemory(&pem.Block{Type: "HUTONG WRAPPED KEY", Bytes: []byte{2}}))),
+		"national list": errOf(national.Read(enveloped(national.PayloadType))),
+		"trust list":    errOf(list.Read(enveloped(list.PayloadType))),
+		"head":          errOf(head.Read(enveloped(head.PayloadType))),
+		"status batch":  errOf(statuslog.ReadBatch(batch)),
+		"evidence":      errOf(evidence.Read(text)),
+		"pointer":       errOf(delta.ReadPointer(summed)),
+		"delta":         errOf(delta.ReadManifest(summed)),
+		"settings":      errOf(settings.Read(enveloped(settings.PayloadType))),
+		"bundle":        errOf(bundle.ReadManifest(enveloped(bundle.PayloadType))),
+		"publication":   errOf(province.ReadPublication(file)),
+		"key directory": errOf(province.Load(dir)),
+		"wrapped key": errOf(keyclient.ParseFile(pem.EncodeToMemory(&pem.Block{
+			Type:  "HUTONG WRAPPED KEY",
+			Bytes: []byte{2},
+		}))),
 		"request of a province":   ofProvince,
 		"request of an authority": ofAuthority,
 	} {

@@ -11,10 +11,19 @@ import (
 
 func (c *collector) knownAnswers() {
 	const remedy = "不要在这台机器上运行节点"
-	c.check("algorithms/sm2", "算法 SM2 的已知答案正确", remedy).observed(knownanswers.SM2(), "用原消息和改动的消息验证 OpenSSL 生成的签名")
+	c.check("algorithms/sm2", "算法 SM2 的已知答案正确", remedy).observed(
+		knownanswers.SM2(),
+		"用原消息和改动的消息验证 OpenSSL 生成的签名",
+	)
 	c.check("algorithms/sm3", "算法 SM3 的已知答案正确", remedy).observed(knownanswers.SM3(), "比对 GB/T 32905 的示例")
-	c.check("algorithms/sm4", "算法 SM4-GCM 的已知答案正确", remedy).observed(knownanswers.SM4(), "比对 RFC 8998 附录 A.1")
-	c.check("algorithms/others", "其他算法的用途已在方案中说明", "").manual("程序还使用 Ed25519、Noise、SHA-256 等，见算法表。不得将它们申报为保护措施")
+	c.check(
+		"algorithms/sm4",
+		"算法 SM4-GCM 的已知答案正确",
+		remedy,
+	).observed(knownanswers.SM4(), "比对 RFC 8998 附录 A.1")
+	c.check("algorithms/others", "其他算法的用途已在方案中说明", "").manual(
+		"程序还使用 Ed25519、Noise、SHA-256 等，见算法表。不得将它们申报为保护措施",
+	)
 }
 
 // algorithms lists each place that uses cryptography. TestOtherAlgorithmsAreDeclared notices a new use of another algorithm.
@@ -31,7 +40,12 @@ func algorithms(cfg *config.Config) []Algorithm {
 		either("接口和控制台通道", cfg.API.TLCP != nil, tlcp, pick(cfg.API.TLS != nil, tls, none)),
 		either("集群通道", cfg.Cluster.TLCP != nil, tlcp, pick(cfg.Cluster.TLS != nil, tls, none)),
 		either("省际通道外层", cfg.Federation.TLCP != nil, tlcp, none),
-		{"省际通道内层", "Noise：Ed25519、X25519、ChaCha20-Poly1305、SHA-256", false, pick(cfg.Federation.TLCP != nil, "始终存在，位于 TLCP 之内", "节点仅以此保护该通道")},
+		{
+			"省际通道内层",
+			"Noise：Ed25519、X25519、ChaCha20-Poly1305、SHA-256",
+			false,
+			pick(cfg.Federation.TLCP != nil, "始终存在，位于 TLCP 之内", "节点仅以此保护该通道"),
+		},
 		{"清单、声明、状态批次、回执、省级设置、安装包", "SM2、SM3", true, ""},
 		{"状态日志及其中的证照标识", "SM3、HMAC-SM3", true, "日志按设计公开"},
 		{"跨省查询及应答", "SM2、SM4-GCM", true, ""},
@@ -54,11 +68,34 @@ func algorithms(cfg *config.Config) []Algorithm {
 	protects := func(p keyfile.Protection) bool {
 		return slices.ContainsFunc(files, func(f server.SecretFile) bool { return f.Protection == p })
 	}
-	add(protects(keyfile.ByKeyServer), Algorithm{"密钥服务器的文件", "SM4-GCM、HMAC-SM3；PBKDF2-HMAC-SM3 或设备的 SM2", true, "派生密钥和非 SM2 密钥会进入节点内存"})
-	add(protects(keyfile.ByPassphrase), Algorithm{"口令加密的密钥文件", "PBKDF2-HMAC-SHA256、AES-256-CBC、SM4-GCM", false, ""})
+	add(protects(keyfile.ByKeyServer), Algorithm{
+		"密钥服务器的文件",
+		"SM4-GCM、HMAC-SM3；PBKDF2-HMAC-SM3 或设备的 SM2",
+		true,
+		"派生密钥和非 SM2 密钥会进入节点内存",
+	})
+	add(protects(keyfile.ByPassphrase), Algorithm{
+		"口令加密的密钥文件",
+		"PBKDF2-HMAC-SHA256、AES-256-CBC、SM4-GCM",
+		false,
+		"",
+	})
 	add(cfg.API.OIDC != nil, Algorithm{"统一身份认证", tls, false, "令牌的签名算法由身份提供方决定"})
 	add(cfg.API.Monitor != "", Algorithm{"监控端口", none, false, "仅限本机回环地址"})
-	add(len(cfg.Stores) > 0, either("证照库通道", !slices.ContainsFunc(cfg.Stores, func(s config.Store) bool { return s.TLCP == nil }), tlcp, "明文或 TLS"))
-	add(len(cfg.Stores) > 0 || cfg.API.Sharing != nil, Algorithm{"共享接口的报文加密", "SM2、SM4", true, "是否加密及其模式取决于对接的接口"})
+	add(
+		len(cfg.Stores) > 0,
+		either(
+			"证照库通道",
+			!slices.ContainsFunc(cfg.Stores, func(s config.Store) bool { return s.TLCP == nil }),
+			tlcp,
+			"明文或 TLS",
+		),
+	)
+	add(len(cfg.Stores) > 0 || cfg.API.Sharing != nil, Algorithm{
+		"共享接口的报文加密",
+		"SM2、SM4",
+		true,
+		"是否加密及其模式取决于对接的接口",
+	})
 	return all
 }

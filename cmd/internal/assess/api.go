@@ -24,11 +24,21 @@ const apiTimeout = 2 * time.Minute // for all requests together
 // principals counts the access entries in force. Their names stay out of the report.
 func (c *collector) principals() {
 	api := c.cfg.API
-	c.check("login/shown", "已登记的人员用证书登录成功", "").manual("请持证人演示 hutong status members --login FILE，并出示私钥的保管方式")
+	c.check("login/shown", "已登记的人员用证书登录成功", "").manual(
+		"请持证人演示 hutong status members --login FILE，并出示私钥的保管方式",
+	)
 	if api.OIDC != nil {
-		c.check("login/oidc", "没有使用其他算法的登录途径", "从 settings.yaml 删除 api.oidc，再运行 hutong province publish").setting(false, "已设置 api.oidc，其通道和令牌不使用 SM2")
+		c.check(
+			"login/oidc",
+			"没有使用其他算法的登录途径",
+			"从 settings.yaml 删除 api.oidc，再运行 hutong province publish",
+		).setting(false, "已设置 api.oidc，其通道和令牌不使用 SM2")
 	}
-	p := c.check("login/certificates-only", "人员只能用 SM2 证书登录", "运行 hutong province access add --certificate，在 settings.yaml 中设置 api.machineTokensOnly: true，再运行 hutong province publish")
+	p := c.check(
+		"login/certificates-only",
+		"人员只能用 SM2 证书登录",
+		"运行 hutong province access add --certificate，在 settings.yaml 中设置 api.machineTokensOnly: true，再运行 hutong province publish",
+	)
 	all := c.settings.Current().Access
 	var enrolled, machines int
 	for _, who := range all {
@@ -61,7 +71,11 @@ func (c *collector) api(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, apiTimeout)
 	defer cancel()
 	c.check("batches/signer", "状态变更由签发机关自己签名", "").manual("请抽查已签名的批次。" +
-		pick(c.cfg.Keys.Operator != "", "本节点持有代签密钥 operator-N.pem，可代机关签名；代签不能证明机关本身的行为", "本节点不能代签"))
+		pick(
+			c.cfg.Keys.Operator != "",
+			"本节点持有代签密钥 operator-N.pem，可代机关签名；代签不能证明机关本身的行为",
+			"本节点不能代签",
+		))
 	login := c.check("login/anonymous", "管理接口拒绝未登录的请求", incident)
 	lists := c.check("lists/national", "国家清单的 SM2 签名可追溯到 nationalPin", incident)
 	n, err := c.connect()
@@ -145,9 +159,14 @@ func (p pending) envelope(raw []byte, payloadType string, keys []national.Key, t
 		p.observed(false, "签名信封格式错误")
 		return false
 	}
-	return p.verified(fmt.Sprintf("摘要 %s，门限 %d/%d", e.Digest(), threshold, len(keys)), e.Payload, len(e.Payload)/2, func(b []byte) error {
-		e.Payload = b
-		_, err := e.Verify(payloadType, national.PublicKeys(keys), threshold)
-		return err
-	})
+	return p.verified(
+		fmt.Sprintf("摘要 %s，门限 %d/%d", e.Digest(), threshold, len(keys)),
+		e.Payload,
+		len(e.Payload)/2,
+		func(b []byte) error {
+			e.Payload = b
+			_, err := e.Verify(payloadType, national.PublicKeys(keys), threshold)
+			return err
+		},
+	)
 }

@@ -106,7 +106,14 @@ func (c *collector) check(id, title, remedy string) pending {
 }
 
 func (p pending) add(result Result, ran bool, detail string) {
-	p.report.Checks = append(p.report.Checks, Check{ID: p.id, Result: result, Ran: ran, Title: p.title, Detail: detail, Remedy: pick(result == Gap, p.remedy, "")})
+	p.report.Checks = append(p.report.Checks, Check{
+		ID:     p.id,
+		Result: result,
+		Ran:    ran,
+		Title:  p.title,
+		Detail: detail,
+		Remedy: pick(result == Gap, p.remedy, ""),
+	})
 }
 
 func (p pending) observed(ok bool, format string, args ...any) {

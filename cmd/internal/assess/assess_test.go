@@ -43,7 +43,11 @@ func expect(t *testing.T, name string, run func(*collector, pending), want ...Re
 }
 
 func TestPlainNode(t *testing.T) {
-	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", TLS: true}}}))
+	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{
+		Sockets:  true,
+		Dir:      t.TempDir(),
+		Clusters: []nodetest.ClusterPlan{{Province: "310000", TLS: true}},
+	}))
 	defer f.Close()
 	cfg := trusttest.Must(config.LoadChecked(f.Nodes()[0].ConfigFile))
 	r := trusttest.Must(Collect(t.Context(), cfg, Options{}))
@@ -130,7 +134,9 @@ func TestProbesDistrustSettings(t *testing.T) {
 
 func TestVerifierMustAcceptAndRefuse(t *testing.T) {
 	for name, err := range map[string]error{"accepts all": nil, "refuses all": errors.ErrUnsupported} {
-		expect(t, name, func(_ *collector, p pending) { p.verified("", []byte{0}, 0, func([]byte) error { return err }) }, Gap)
+		expect(t, name, func(_ *collector, p pending) {
+			p.verified("", []byte{0}, 0, func([]byte) error { return err })
+		}, Gap)
 	}
 }
 
@@ -170,16 +176,27 @@ func TestReportListsTheItems(t *testing.T) {
 }
 
 func TestOtherAlgorithmsAreDeclared(t *testing.T) {
-	declared := strings.Fields(`consensus/internal/members consensus/state consensus/storage/store consensus/transport federation/transport node/server node/security/apitls cmd/internal/assess
+	declared := strings.Fields(
+		`consensus/internal/members consensus/state consensus/storage/store consensus/transport federation/transport node/server node/security/apitls cmd/internal/assess
 		cmd/internal/admin/bundle cmd/internal/admin/province node/security/clustertls node/security/connect node/server/console node/tools/doctor node/server/httpapi node/security/keys/keyfile node/security/access/openid
-		node/issuing/crls node/security/outbound node/tools/connector/source node/query/upstream trust/crypto/certs trust/crypto/digests trust/credential/sealcheck trust/crypto/sm2sig`)
+		node/issuing/crls node/security/outbound node/tools/connector/source node/query/upstream trust/crypto/certs trust/crypto/digests trust/credential/sealcheck trust/crypto/sm2sig`,
+	)
 	slices.Sort(declared)
 	other := regexp.MustCompile(`"crypto/(aes|des|ecdh|ecdsa|ed25519|md5|rc4|rsa|sha\d+|tls)"|/noise"|/chacha20`)
 	root := os.DirFS("../../..")
 	found := map[string]bool{}
-	for _, top := range []string{"cmd/internal/assess", "cmd/internal/admin", "consensus", "federation", "node", "trust"} {
+	for _, top := range []string{
+		"cmd/internal/assess",
+		"cmd/internal/admin",
+		"consensus",
+		"federation",
+		"node",
+		"trust",
+	} {
 		fs.WalkDir(root, top, func(file string, _ fs.DirEntry, _ error) error {
-			if strings.HasSuffix(file, ".go") && !strings.Contains(file, "test") && other.Match(trusttest.Must(fs.ReadFile(root, file))) {
+			if strings.HasSuffix(file, ".go") &&
+				!strings.Contains(file, "test") &&
+				other.Match(trusttest.Must(fs.ReadFile(root, file))) {
 				found[path.Dir(file)] = true
 			}
 			return nil

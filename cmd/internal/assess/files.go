@@ -45,10 +45,16 @@ func (c *collector) program(o Options) {
 		p.skipped(say(err))
 		return
 	}
-	p.verified(fmt.Sprintf("文件 %s（未核对运行中的进程），摘要 %s，发布密钥 %s", o.Program, sm3.Sum(program), o.ReleaseKey.ID()), program, len(program)/2, func(b []byte) error {
-		_, err := release.Identify(os.DirFS(o.Release), o.ReleaseKey, b)
-		return err
-	})
+	p.verified(
+		fmt.Sprintf("文件 %s（未核对运行中的进程），摘要 %s，发布密钥 %s",
+			o.Program, sm3.Sum(program), o.ReleaseKey.ID()),
+		program,
+		len(program)/2,
+		func(b []byte) error {
+			_, err := release.Identify(os.DirFS(o.Release), o.ReleaseKey, b)
+			return err
+		},
+	)
 }
 
 func (c *collector) signedFiles() {
@@ -58,7 +64,11 @@ func (c *collector) signedFiles() {
 	}
 	source := c.cfg.Source
 	if source.Signed == nil {
-		c.check("files/signed", "配置带有 SM2 签名", "hutong province set signed-configuration").setting(false, "文件没有签名")
+		c.check(
+			"files/signed",
+			"配置带有 SM2 签名",
+			"hutong province set signed-configuration",
+		).setting(false, "文件没有签名")
 		return
 	}
 	p := c.check("files/pin", "配置的签名密钥与固定值一致", "")
@@ -73,14 +83,20 @@ func (c *collector) signedFiles() {
 			p.skipped(say(err))
 			return
 		}
-		p.verified("密钥 "+source.Signed.Key().String(), text, len(text)-1, func(b []byte) error { return source.Signed.Check(path, subject, b) })
+		p.verified("密钥 "+source.Signed.Key().String(), text, len(text)-1, func(b []byte) error {
+			return source.Signed.Check(path, subject, b)
+		})
 	}
 	verify(c.check("files/configuration", "配置及其 CA 文件的 SM2 签名有效", incident), source.Path, c.cfg.Subject())
 }
 
 func (c *collector) auditLog(o Options) {
 	if c.cfg.Keys.Audit == "" {
-		c.check("audit/on", "记录带签名的审计日志", "hutong province key rotate audit").setting(false, "节点没有审计密钥 audit-N.pem")
+		c.check(
+			"audit/on",
+			"记录带签名的审计日志",
+			"hutong province key rotate audit",
+		).setting(false, "节点没有审计密钥 audit-N.pem")
 		return
 	}
 	c.check("audit/on", "记录带签名的审计日志", "").setting(true, "保留 %d 天", c.cfg.AuditSettings().KeepDays)
@@ -104,7 +120,8 @@ func (c *collector) auditLog(o Options) {
 		p.skipped(say(err))
 	case err != nil:
 		p.observed(false, "%s", say(err))
-	case r.Witnessed == 0 || slices.ContainsFunc(r.Unsigned, func(s auditlog.Span) bool { return s.From <= r.Witnessed }):
+	case r.Witnessed == 0 ||
+		slices.ContainsFunc(r.Unsigned, func(s auditlog.Span) bool { return s.From <= r.Witnessed }):
 		p.skipped("未发现篡改，但部分内容没有签名或见证，详见 hutong audit verify")
 	default:
 		p.observed(true, "自 %s 起 %d 段、%d 条、%d 个签名。末行为第 %d 行，已证实到第 %d 行。另行保存的检查点 %d 个",
@@ -143,7 +160,9 @@ func (c *collector) tamperWithLog(log auditlog.Check) {
 		auditlog.LineChanged:  changed,
 		auditlog.EndTruncated: lines[0],
 	}
-	found := slices.DeleteFunc(slices.Sorted(maps.Keys(damages)), func(code auditlog.Code) bool { return finds(code, text) || !finds(code, damages[code]) })
+	found := slices.DeleteFunc(slices.Sorted(maps.Keys(damages)), func(code auditlog.Code) bool {
+		return finds(code, text) || !finds(code, damages[code])
+	})
 	if err != nil {
 		p.skipped(say(err))
 		return
@@ -178,7 +197,9 @@ func (c *collector) storage() {
 	if len(c.cfg.Keys.Storage) == 0 {
 		return
 	}
-	c.check("storage/all", "全部数据、Raft 日志和备份完好", "").manual("停止节点后运行 hutong node encrypt --verify；对备份运行 hutong backup inspect")
+	c.check("storage/all", "全部数据、Raft 日志和备份完好", "").manual(
+		"停止节点后运行 hutong node encrypt --verify；对备份运行 hutong backup inspect",
+	)
 	keys, err := node.StorageKeys(c.cfg)
 	databases := node.Databases(c.cfg, keys)
 	for _, dir := range slices.Sorted(maps.Keys(databases)) {

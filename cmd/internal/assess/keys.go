@@ -17,7 +17,11 @@ const useDevice = "采购经认证的密码机，运行 hutong keys init --dir D
 
 func (c *collector) keys() {
 	if c.cfg.PassphraseBesideKeys() {
-		c.check("keys/passphrase", "口令不与密钥放在一起", "hutong node install BUNDLE").setting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
+		c.check(
+			"keys/passphrase",
+			"口令不与密钥放在一起",
+			"hutong node install BUNDLE",
+		).setting(false, "设置 keys.passphraseFile 指向密钥旁的明文文件")
 	}
 	var outside, unread []string
 	for _, f := range server.SecretFiles(c.cfg) {
@@ -49,7 +53,9 @@ func (c *collector) keys() {
 	default:
 		p.observed(true, "读取 %d 个密钥文件，均为密钥服务器的格式", len(c.report.Keys))
 	}
-	c.check("keys/offline", "离线密钥的生命周期有记录", "").manual("清单、CA 和配置密钥应保存在节点之外。请在其所在机器运行 hutong keys report")
+	c.check("keys/offline", "离线密钥的生命周期有记录", "").manual(
+		"清单、CA 和配置密钥应保存在节点之外。请在其所在机器运行 hutong keys report",
+	)
 	c.register()
 }
 
@@ -66,7 +72,8 @@ func (c *collector) register() {
 		record.skipped(say(err))
 		return
 	}
-	record.observed(r.UsageLog.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s", r.UsageLog.Since, r.UsageLog.Lines, r.UsageLog.Last, r.UsageLog.Problem)
+	record.observed(r.UsageLog.Problem == "", "密钥服务器验证了自 %s 起的 %d 行，末行校验值 %s %s",
+		r.UsageLog.Since, r.UsageLog.Lines, r.UsageLog.Last, r.UsageLog.Problem)
 	c.check("keys/roles", "节点不能使用离线密钥", "hutong keys serve --dir DIR --socket SOCKET --roles node").
 		observed(!slices.ContainsFunc(r.Roles, keyclient.Role.Offline), "密钥服务器提供的角色：%v", r.Roles)
 	keys := c.report.Keys
@@ -76,7 +83,10 @@ func (c *collector) register() {
 			i = len(keys)
 			keys = append(keys, Key{})
 		}
-		keys[i] = Key{keys[i].File, keyfile.ByKeyServer, k.ID, k.Role, k.Origin.Made, k.Origin.Imported, k.Origin.Index, k.Uses, k.Failures, k.LastUsed, k.Destroyed}
+		keys[i] = Key{
+			keys[i].File, keyfile.ByKeyServer, k.ID, k.Role, k.Origin.Made, k.Origin.Imported, k.Origin.Index,
+			k.Uses, k.Failures, k.LastUsed, k.Destroyed,
+		}
 	}
 	c.report.Keys = keys
 	judgeDevice(device, r.Device, keys)
@@ -98,7 +108,14 @@ func judgeDevice(p pending, device string, keys []Key) {
 
 func unnamed(place string, c *certs.Certificate) Certificate {
 	use := pick(c.CA, "CA", pick(c.KeyUsagePresent && c.KeyUsage&certs.DigitalSignature == 0, "加密", "签名"))
-	return Certificate{Place: place, Algorithm: pick(c.KeyName() == "?", "其他", c.KeyName()), Use: use, NotBefore: c.NotBefore, NotAfter: c.NotAfter, Digest: c.Digest()}
+	return Certificate{
+		Place:     place,
+		Algorithm: pick(c.KeyName() == "?", "其他", c.KeyName()),
+		Use:       use,
+		NotBefore: c.NotBefore,
+		NotAfter:  c.NotAfter,
+		Digest:    c.Digest(),
+	}
 }
 
 func (c *collector) describe(place string, all []*certs.Certificate) {
@@ -134,13 +151,23 @@ func (c *collector) certificates() {
 		all, err := tlcpcert.Read(file)
 		name := filepath.Base(file)
 		foreign := slices.ContainsFunc(all, func(one *certs.Certificate) bool { return one.SM2Key() == nil })
-		p := c.check("certificates/"+name, "证书 "+name+" 使用 SM2 且在有效期内", pick(foreign, enableTLCP, "hutong province key rotate certificates"))
+		p := c.check(
+			"certificates/"+name,
+			"证书 "+name+" 使用 SM2 且在有效期内",
+			pick(foreign, enableTLCP, "hutong province key rotate certificates"),
+		)
 		if err != nil {
 			p.skipped(say(err))
 			continue
 		}
 		c.describe(name, all)
 		_, inForce := certs.AllInForce(all, c.report.Time)
-		p.observed(inForce && !foreign, "共 %d 张，%s，%s", len(all), pick(foreign, "有非 SM2 公钥", "均为 SM2 公钥"), pick(inForce, "均在有效期内", "有的不在有效期内"))
+		p.observed(
+			inForce && !foreign,
+			"共 %d 张，%s，%s",
+			len(all),
+			pick(foreign, "有非 SM2 公钥", "均为 SM2 公钥"),
+			pick(inForce, "均在有效期内", "有的不在有效期内"),
+		)
 	}
 }

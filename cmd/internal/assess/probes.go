@@ -55,7 +55,8 @@ func listenersOf(cfg *config.Config) []listener {
 }
 
 func (l listener) dial(ctx context.Context) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", l.address) // an unspecified host means this machine
+	// an unspecified host means this machine
+	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", l.address)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +89,11 @@ func (c *collector) clientOf(l listener) (*tlcp.Config, error) {
 		return nil, err
 	}
 	client := &tlcp.Config{VerifyPeer: func(p *tlcp.Peer) error {
-		return pick(p.Sign.Digest() == own.Sign.Digest() && p.Encrypt.Digest() == own.Encrypt.Digest(), nil, errOtherCertificate)
+		return pick(
+			p.Sign.Digest() == own.Sign.Digest() && p.Encrypt.Digest() == own.Encrypt.Digest(),
+			nil,
+			errOtherCertificate,
+		)
 	}}
 	if l.mutual {
 		load := func(path string) (*sm2sig.PrivateKey, error) { return keyfile.LoadSM2(path, c.protector) }
@@ -106,7 +111,11 @@ func (l listener) handshake(ctx context.Context, client *tlcp.Config, suite tlcp
 	if err != nil {
 		return err
 	}
-	conn := tlcp.Client(raw, &tlcp.Config{Identity: client.Identity, VerifyPeer: client.VerifyPeer, Suites: []tlcp.Suite{suite}})
+	conn := tlcp.Client(raw, &tlcp.Config{
+		Identity:   client.Identity,
+		VerifyPeer: client.VerifyPeer,
+		Suites:     []tlcp.Suite{suite},
+	})
 	defer conn.Close()
 	return conn.HandshakeContext(ctx)
 }
@@ -194,12 +203,20 @@ func (c *collector) outgoing() {
 	for i, s := range c.cfg.Stores {
 		setting := config.StoreTLCP(i)
 		set := s.TLCP != nil
-		c.check("http/"+setting, "经 TLCP 访问证照库", "设置 "+setting).setting(set, "%s设置 %s", pick(set, "已", "未"), setting)
+		c.check(
+			"http/"+setting,
+			"经 TLCP 访问证照库",
+			"设置 "+setting,
+		).setting(set, "%s设置 %s", pick(set, "已", "未"), setting)
 	}
 }
 
 func (c *collector) capture(ctx context.Context, file string) error {
-	p := c.check("capture/suites", "抓包中的握手均为 TLCP 和 SM2、SM3、SM4 套件", "查明这些端口的用途。属于节点的端口："+enableTLCP)
+	p := c.check(
+		"capture/suites",
+		"抓包中的握手均为 TLCP 和 SM2、SM3、SM4 套件",
+		"查明这些端口的用途。属于节点的端口："+enableTLCP,
+	)
 	if file == "" {
 		p.skipped("未提供 --capture")
 		return nil
@@ -245,6 +262,10 @@ func (c *collector) judgeCapture(p pending, groups []capture.Group) {
 		p.observed(true, "共 %d 个 TLCP 连接，其中 %d 个带本节点的证书", good, own)
 	}
 	if unknown > 0 {
-		c.check("capture/incomplete", "抓包中的每个连接都可判断", "").skipped(fmt.Sprintf("有 %d 个连接缺少开头或服务端的应答", unknown))
+		c.check(
+			"capture/incomplete",
+			"抓包中的每个连接都可判断",
+			"",
+		).skipped(fmt.Sprintf("有 %d 个连接缺少开头或服务端的应答", unknown))
 	}
 }

@@ -15,7 +15,11 @@ import (
 )
 
 // WithNode adds --node and --token-file, and runs action with a client for that node. tokenKind appears in the help.
-func WithNode(c *cobra.Command, tokenKind string, action func(n *client.Client, token string, args []string) error) *cobra.Command {
+func WithNode(
+	c *cobra.Command,
+	tokenKind string,
+	action func(n *client.Client, token string, args []string) error,
+) *cobra.Command {
 	address := NodeFlag(c)
 	tokenFile := TokenFlag(c, tokenKind)
 	return Does(c, func(args []string) error {
@@ -85,7 +89,8 @@ func TrustListAt(ctx context.Context, node string, code trust.Province, digest t
 	}
 	d, err := list.Read(raw)
 	if err == nil && d.Digest != digest {
-		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", code, d.Digest.Short(), digest.Short())
+		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
+			code, d.Digest.Short(), digest.Short())
 	}
 	return d, err
 }

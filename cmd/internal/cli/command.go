@@ -55,11 +55,13 @@ func makeGroup(g *cobra.Command, commands []*cobra.Command) {
 	unknown := func(name string) error {
 		for _, g.SuggestionsMinimumDistance = range []int{1, 2} { // the nearest first
 			if meant := g.SuggestionsFor(name); len(meant) > 0 {
-				return fmt.Errorf("%s has no command %.40q; did you mean %s?", g.CommandPath(), name, strings.Join(meant, ", "))
+				return fmt.Errorf("%s has no command %.40q; did you mean %s?",
+					g.CommandPath(), name, strings.Join(meant, ", "))
 			}
 		}
 		if elsewhere := pathsOf(g.Root(), name); len(elsewhere) > 0 {
-			return fmt.Errorf("%s has no command %.40q; did you mean %s?", g.CommandPath(), name, strings.Join(elsewhere, ", "))
+			return fmt.Errorf("%s has no command %.40q; did you mean %s?",
+				g.CommandPath(), name, strings.Join(elsewhere, ", "))
 		}
 		return fmt.Errorf("%s has no command %.40q; there are %s", g.CommandPath(), name, strings.Join(names, ", "))
 	}

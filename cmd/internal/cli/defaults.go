@@ -64,10 +64,26 @@ func SplitList(text string) []string { return strings.Fields(strings.ReplaceAll(
 // connectionFlags adds the flags of every client to c and its subcommands.
 func connectionFlags(c *cobra.Command) {
 	f := c.PersistentFlags()
-	f.String("cacert", "", "PEM file with the node's HTTPS certificate or its CA; an SM2 CA selects TLCP (default: $HUTONG_CACERT, the profile, or the system's CAs)")
-	f.String("tlcp-cert", "", "PEM file with this client's TLCP certificate pair; its keys lie beside it (default: $HUTONG_TLCP_CERT, or the profile)")
-	f.String("region", "", "among several --node addresses, prefer those in this region, such as 330100 (default: $HUTONG_REGION, or the profile)")
-	f.String("discover", "", "also use the province's other nodes and mirrors in these domains or IP ranges, with commas (default: $HUTONG_DISCOVER, or the profile)")
+	f.String(
+		"cacert",
+		"",
+		"PEM file with the node's HTTPS certificate or its CA; an SM2 CA selects TLCP (default: $HUTONG_CACERT, the profile, or the system's CAs)",
+	)
+	f.String(
+		"tlcp-cert",
+		"",
+		"PEM file with this client's TLCP certificate pair; its keys lie beside it (default: $HUTONG_TLCP_CERT, or the profile)",
+	)
+	f.String(
+		"region",
+		"",
+		"among several --node addresses, prefer those in this region, such as 330100 (default: $HUTONG_REGION, or the profile)",
+	)
+	f.String(
+		"discover",
+		"",
+		"also use the province's other nodes and mirrors in these domains or IP ranges, with commas (default: $HUTONG_DISCOVER, or the profile)",
+	)
 }
 
 // An invocation is the command that this process runs. It reads the profile at the first need, so that a faulty profile cannot stop a
@@ -126,7 +142,11 @@ var running atomic.Pointer[invocation]
 
 // begin makes c the running command, and fills its --node if that is required or an OptionalNodeFlag.
 func begin(c *cobra.Command) error {
-	in := &invocation{c: c, named: len(SplitList(given(c, "node"))) > 0, find: sync.OnceValues(func() (found, error) { return findProfile(c) })}
+	in := &invocation{
+		c:     c,
+		named: len(SplitList(given(c, "node"))) > 0,
+		find:  sync.OnceValues(func() (found, error) { return findProfile(c) }),
+	}
 	in.usable = sync.OnceValue(func() *profile.Profile {
 		f, err := in.find()
 		if err != nil {
@@ -163,7 +183,9 @@ func begin(c *cobra.Command) error {
 func required(f *pflag.Flag) bool { return f.Annotations[cobra.BashCompOneRequiredFlag] != nil }
 
 // ErrNoNode is returned when a command needs a node, and no flag, variable or profile names one.
-var ErrNoNode = errors.New("no node is known; run `hutong use FILE` with a profile from the province's operator, or `hutong use URL`, or pass --node URL")
+var ErrNoNode = errors.New(
+	"no node is known; run `hutong use FILE` with a profile from the province's operator, or `hutong use URL`, or pass --node URL",
+)
 
 // Profile returns the profile in effect for the running command and its file, or nil if there is none. It fails like profile.Find.
 func Profile() (p *profile.Profile, path string, err error) {

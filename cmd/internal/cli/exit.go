@@ -58,13 +58,17 @@ func ExitCode(err error) int {
 	case errors.As(err, &result):
 		return int(result)
 	case errors.As(err, &problem):
-		if problem.Status >= 500 || problem.Status == http.StatusTooManyRequests || problem.Status == http.StatusRequestTimeout {
+		if problem.Status >= 500 ||
+			problem.Status == http.StatusTooManyRequests ||
+			problem.Status == http.StatusRequestTimeout {
 			return ExitCouldNotRun
 		}
 		return ExitRefused
-	case errors.Is(err, backup.ErrInvalid), errors.Is(err, repair.ErrRestore), errors.Is(err, repair.ErrRecover), errors.Is(err, repair.ErrResync),
+	case errors.Is(err, backup.ErrInvalid), errors.Is(err, repair.ErrRestore), errors.Is(err, repair.ErrRecover),
+		errors.Is(err, repair.ErrResync),
 		errors.Is(err, atrest.ErrAltered), errors.Is(err, atrest.ErrPlain),
-		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrComplete), errors.Is(err, keylog.ErrDamaged), errors.Is(err, sdf.ErrPIN):
+		errors.Is(err, signing.ErrPending), errors.Is(err, signing.ErrComplete), errors.Is(err, keylog.ErrDamaged),
+		errors.Is(err, sdf.ErrPIN):
 		return ExitRefused
 	}
 	if _, ok := trust.AsRefusal(err); ok {

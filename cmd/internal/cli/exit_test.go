@@ -22,7 +22,9 @@ import (
 
 func TestExitCodes(t *testing.T) {
 	problem := func(status int) error {
-		return fmt.Errorf("asking: %w", &client.ProblemError{Problem: api.Problem{Status: status, Code: "x", Title: "Refused"}})
+		return fmt.Errorf("asking: %w", &client.ProblemError{
+			Problem: api.Problem{Status: status, Code: "x", Title: "Refused"},
+		})
 	}
 	for _, test := range []struct {
 		err  error
@@ -39,14 +41,26 @@ func TestExitCodes(t *testing.T) {
 		{problem(403), 1, "Refused"},
 		{problem(409), 1, "Refused"},
 		{problem(401), 1, "docs/operate/assessment.md"},
-		{&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}, 1, "hutong province access add"},
+		{
+			&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}},
+			1,
+			"hutong province access add",
+		},
 		{problem(429), 3, "Refused"},
 		{problem(500), 3, "Refused"},
 		{problem(503), 3, "Refused"},
 		{signing.ErrPending, 1, "publish it"},
 		{fmt.Errorf("x: %w", signing.ErrComplete), 1, "equivocation"},
 		{&net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}, 3, "is a node running there?"},
-		{fmt.Errorf("opening: %w", &consensus.StopError{Code: consensus.ExitDiskFull, Err: errors.New("full"), Remedy: "make room"}), 75, "full; make room"},
+		{
+			fmt.Errorf("opening: %w", &consensus.StopError{
+				Code:   consensus.ExitDiskFull,
+				Err:    errors.New("full"),
+				Remedy: "make room",
+			}),
+			75,
+			"full; make room",
+		},
 		{fmt.Errorf("%w: %w", tlcp.ErrHandshake, tlcp.Alert(42)), 3, "bad_certificate; check --cacert"},
 		{fmt.Errorf("%w: %w", tlcp.ErrHandshake, tlcp.Alert(80)), 3, "check its key server"},
 		{context.Canceled, 3, "interrupted"},

@@ -65,9 +65,12 @@ func TimeFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 	ParsedFlag(c, p, func(text string) (trust.Time, error) {
 		t, ok := enrol.ParseTime(text)
 		if !ok {
-			return 0, errors.New("want a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00, or 2026-11-22 or 2026-11-22 16:00 in China")
+			return 0, errors.New(
+				"want a time such as 2026-11-22T08:00:00Z or 2026-11-22T16:00:00+08:00, or 2026-11-22 or 2026-11-22 16:00 in China",
+			)
 		}
-		if trust.TimeOf(t).IsZero() || t.Format(time.DateTime) == "1970-01-01 00:00:00" { // zero would be an absent flag
+		// zero would be an absent flag
+		if trust.TimeOf(t).IsZero() || t.Format(time.DateTime) == "1970-01-01 00:00:00" {
 			return 0, errors.New("this is a null date; give the real time or omit the flag")
 		}
 		return trust.TimeOf(t), nil
@@ -79,7 +82,9 @@ func EndFlag(c *cobra.Command, p *trust.Time, name, usage string) {
 	ParsedFlag(c, p, func(text string) (trust.Time, error) {
 		t, _ := fields.End(text, trust.China)
 		if t.IsZero() && text != "长期" {
-			return 0, errors.New("want a last day such as 2031-11-22, or a time such as 2031-11-22T08:00:00Z; 长期 if there is no end")
+			return 0, errors.New(
+				"want a last day such as 2031-11-22, or a time such as 2031-11-22T08:00:00Z; 长期 if there is no end",
+			)
 		}
 		return t, nil
 	}, name, "", usage)

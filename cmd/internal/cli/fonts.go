@@ -9,14 +9,20 @@ import (
 
 // FontFlag adds --font to a command that makes PDF copies.
 func FontFlag(c *cobra.Command) *[]string {
-	return c.Flags().StringArray("font", nil, "a .ttf, .otf or .ttc file for PDF copies; may be repeated (default: a well-known Chinese font of this machine)")
+	return c.Flags().StringArray(
+		"font",
+		nil,
+		"a .ttf, .otf or .ttc file for PDF copies; may be repeated (default: a well-known Chinese font of this machine)",
+	)
 }
 
 // LoadFonts reads the files of FontFlag. It warns if they have no Chinese.
 func LoadFonts(c *cobra.Command, paths []string) (*fonts.Set, error) {
 	set, err := fontfiles.Load(paths...)
 	if err == nil && !fontfiles.HasChinese(set) {
-		Stderr(c).Printf("warning: no font has Chinese characters, so PDF copies show boxes; install Noto Serif CJK or name a font with --font\n")
+		Stderr(c).Printf(
+			"warning: no font has Chinese characters, so PDF copies show boxes; install Noto Serif CJK or name a font with --font\n",
+		)
 	}
 	return set, err
 }

@@ -90,5 +90,6 @@ func chineseHelp(c *cobra.Command) string {
 	})
 	more := phrase.New("Use %q for more information about a command.", c.CommandPath()+" [command] --help")
 	usage = strings.Replace(usage, more.String(), zh.Sprintf("%s", more), 1)
-	return zh.Text(about) + "\n\n" + strings.NewReplacer("[flags]", "["+zh.Text("flags")+"]", "[command]", "["+zh.Text("command")+"]").Replace(usage)
+	return zh.Text(about) + "\n\n" +
+		strings.NewReplacer("[flags]", "["+zh.Text("flags")+"]", "[command]", "["+zh.Text("command")+"]").Replace(usage)
 }

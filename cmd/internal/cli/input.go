@@ -45,7 +45,8 @@ func CredentialText(c *cobra.Command, argument string) (string, error) {
 	if !IsFileName(argument) { // it may be a live code
 		argument = "…"
 	}
-	return "", fmt.Errorf("%.60q is neither a file nor the text of a credential, such as HT1:…; - reads standard input", argument)
+	return "", fmt.Errorf("%.60q is neither a file nor the text of a credential, such as HT1:…; - reads standard input",
+		argument)
 }
 
 // IsFileName reports whether an argument names a file, starts with ./ or has an extension. Any other may be a live code, and must not be repeated.
@@ -58,7 +59,8 @@ var likeFile = regexp.MustCompile(`^\.\.?/|\.[a-zA-Z]{2,5}$`)
 
 // IsText reports whether an argument looks like a credential's text: a code's prefix, an address or a long number.
 func IsText(argument string) bool {
-	if strings.Contains(argument, "://") || (len(argument) >= pattern.MinCode && strings.Trim(argument, "0123456789") == "") {
+	if strings.Contains(argument, "://") ||
+		(len(argument) >= pattern.MinCode && strings.Trim(argument, "0123456789") == "") {
 		return true
 	}
 	return len(argument) > 3 && (argument[3] == ':' || strings.HasPrefix(argument[3:], "："))
@@ -177,7 +179,9 @@ func Interruptible[T any](ctx context.Context, read func() (T, error)) (none T, 
 	}
 }
 
-var errUnconfirmed = errors.New("cannot ask for confirmation: standard input is not a terminal; review the changes and repeat with --yes")
+var errUnconfirmed = errors.New(
+	"cannot ask for confirmation: standard input is not a terminal; review the changes and repeat with --yes",
+)
 
 // Confirm asks a yes-or-no question on the terminal, unless yes is set.
 func Confirm(c *cobra.Command, yes bool, question string) error {

@@ -55,7 +55,10 @@ func (k KeyDir[T]) With(c *cobra.Command, action func(loaded T, args []string) e
 }
 
 // WithKeys is like With. It reads the passphrase before it takes the lock.
-func (k KeyDir[T]) WithKeys(c *cobra.Command, action func(loaded T, protector keyfile.Protector, args []string) error) *cobra.Command {
+func (k KeyDir[T]) WithKeys(
+	c *cobra.Command,
+	action func(loaded T, protector keyfile.Protector, args []string) error,
+) *cobra.Command {
 	dir := DirFlag(c, k.Usage)
 	return Does(c, func(args []string) error {
 		protector, err := ReadProtector(c)

@@ -49,7 +49,9 @@ func typed(c *cobra.Command, args []string) (values []string) {
 
 // ServiceLog returns the JSON log of a command that serves until it is stopped.
 func ServiceLog(c *cobra.Command, level slog.Leveler) *slog.Logger {
-	return slog.New(loglimit.New(language(c).Log(slog.NewJSONHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level}))))
+	return slog.New(
+		loglimit.New(language(c).Log(slog.NewJSONHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: level}))),
+	)
 }
 
 // CommandLog returns the text log of a command that a person waits for.

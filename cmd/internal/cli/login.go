@@ -46,7 +46,9 @@ func (in *invocation) identity() identity {
 		id.login = p.Login
 		// The profile knows a mirror that --node names without the prefix, which would keep the token from it.
 		nodes, _ := Nodes(c)
-		if slices.ContainsFunc(nodes, func(a string) bool { return p.IsMirror(a) && !strings.HasPrefix(a, client.MirrorPrefix) }) {
+		if slices.ContainsFunc(nodes, func(a string) bool {
+			return p.IsMirror(a) && !strings.HasPrefix(a, client.MirrorPrefix)
+		}) {
 			id.token = ""
 		}
 	}
@@ -80,9 +82,13 @@ func ReadToken(file string) (string, error) {
 	case id.login != "" || id.tlcp:
 		return client.ByCertificate, nil
 	case in.usable() != nil && in.usable().Token != "":
-		return "", fmt.Errorf("%w: that of the profile %s goes only to its own nodes; pass --token-file", ErrNoToken, in.usable().Name)
+		return "", fmt.Errorf("%w: that of the profile %s goes only to its own nodes; pass --token-file",
+			ErrNoToken, in.usable().Name)
 	}
-	return "", fmt.Errorf("%w: run `hutong use FILE` with a profile from `hutong province access add`, pass --token-file or set HUTONG_TOKEN", ErrNoToken)
+	return "", fmt.Errorf(
+		"%w: run `hutong use FILE` with a profile from `hutong province access add`, pass --token-file or set HUTONG_TOKEN",
+		ErrNoToken,
+	)
 }
 
 const onlyLogin = "only-login" // an annotation
@@ -93,8 +99,16 @@ func OnlyLoginFlags(c *cobra.Command) { LoginFlags(annotate(c, onlyLogin)) }
 // LoginFlags adds the flags for signed requests to a command that has --token-file, and opens the key before the command runs, if it has
 // a node.
 func LoginFlags(c *cobra.Command) {
-	c.Flags().String("login", "", "sign requests with this certificate instead of sending a token (default: $HUTONG_LOGIN, or the profile)")
-	c.Flags().String("login-province", "", "code of the province whose node receives the signed requests (default: $HUTONG_LOGIN_PROVINCE, or the profile)")
+	c.Flags().String(
+		"login",
+		"",
+		"sign requests with this certificate instead of sending a token (default: $HUTONG_LOGIN, or the profile)",
+	)
+	c.Flags().String(
+		"login-province",
+		"",
+		"code of the province whose node receives the signed requests (default: $HUTONG_LOGIN_PROVINCE, or the profile)",
+	)
 	c.PreRunE = func(*cobra.Command, []string) error {
 		if nodes, _ := Nodes(c); len(nodes) == 0 || c.Flags().Changed("token-file") {
 			return nil

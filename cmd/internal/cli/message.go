@@ -58,7 +58,8 @@ func reword(err error) (foreign, plain error) {
 		return e, fmt.Errorf("%s: %w", e.Addr.String(), innermost(e))
 	}
 	if e, ok := errors.AsType[*yaml.SyntaxError](err); ok && e.Token != nil {
-		return e, fmt.Errorf("line %d is not valid YAML; check its indentation and quotation marks", e.Token.Position.Line)
+		return e, fmt.Errorf("line %d is not valid YAML; check its indentation and quotation marks",
+			e.Token.Position.Line)
 	}
 	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return e, fmt.Errorf("not valid JSON at byte %d; check that it is the right file", e.Offset)
@@ -81,19 +82,25 @@ func connectionFault(e *url.Error) error {
 		for _, ip := range wrong.Certificate.IPAddresses {
 			names = append(names[:len(names):len(names)], ip.String())
 		}
-		return fmt.Errorf("its certificate is for %.200q, not for this host; use one of those in the address", strings.Join(names, " "))
+		return fmt.Errorf("its certificate is for %.200q, not for this host; use one of those in the address",
+			strings.Join(names, " "))
 	}
 	invalid, isInvalid := errors.AsType[x509.CertificateInvalidError](e)
 	switch text := e.Err.Error(); {
 	case errors.Is(e, tlcp.ErrHandshake):
 		return e.Err
 	case isInvalid && invalid.Reason == x509.Expired:
-		return errors.New("its certificate has expired or is not yet valid; check this machine's clock, or ask the operator to renew it")
+		return errors.New(
+			"its certificate has expired or is not yet valid; check this machine's clock, or ask the operator to renew it",
+		)
 	case errors.As(e, new(*tls.CertificateVerificationError)), errors.As(e, new(x509.UnknownAuthorityError)):
-		return errors.New("its certificate is not from a trusted CA; run `hutong use FILE` with a profile for this node, or name the CA in --cacert or HUTONG_CACERT")
+		return errors.New(
+			"its certificate is not from a trusted CA; run `hutong use FILE` with a profile for this node, or name the CA in --cacert or HUTONG_CACERT",
+		)
 	case errors.Is(e, http.ErrSchemeMismatch):
 		return errors.New("it speaks plain HTTP; write http:// in its address")
-	case strings.Contains(text, "tls: protocol version not supported"), strings.Contains(text, `malformed HTTP response "\x15\x01\x01`):
+	case strings.Contains(text, "tls: protocol version not supported"),
+		strings.Contains(text, `malformed HTTP response "\x15\x01\x01`):
 		return errors.New("a node with TLCP needs an https address and its SM2 CA in --cacert")
 	case strings.Contains(text, "malformed HTTP"), errors.As(e, new(tls.RecordHeaderError)):
 		return errors.New("this is not the HTTP port of a node; check the address")
@@ -102,7 +109,9 @@ func connectionFault(e *url.Error) error {
 	case e.Timeout():
 		return errors.New("no answer in time")
 	case errors.Is(e, io.EOF), errors.Is(e, io.ErrUnexpectedEOF):
-		return errors.New("the connection was closed without an answer; check the address, and whether the node is running")
+		return errors.New(
+			"the connection was closed without an answer; check the address, and whether the node is running",
+		)
 	case errors.As(e, new(*os.SyscallError)):
 		return innermost(e)
 	}
@@ -133,12 +142,16 @@ func remedy(err error) error {
 	case errors.Is(err, tlcp.ErrHandshake):
 		return errors.New("check --cacert, --tlcp-cert and the node's api.allow")
 	case network != nil && network.Op == "dial" && network.Net != "unix" && !errors.As(err, new(*net.DNSError)):
-		return errors.New("is a node running there? `hutong use` shows the remembered addresses, and `hutong node run` starts a node")
+		return errors.New(
+			"is a node running there? `hutong use` shows the remembered addresses, and `hutong node run` starts a node",
+		)
 	case strings.Contains(text, "(401 ") && !strings.Contains(text, "(401 unauthorized)"):
 		return errors.New("see docs/operate/assessment.md")
 	case problem != nil && problem.Status == http.StatusUnauthorized,
 		refusal != nil && refusal.Code == "unauthorized": // the response to a batch: see authority.Outcome
-		return errors.New("a new token works once the province's operator has run `hutong province publish`; a removed one never works again, so ask for another (`hutong province access add`)")
+		return errors.New(
+			"a new token works once the province's operator has run `hutong province publish`; a removed one never works again, so ask for another (`hutong province access add`)",
+		)
 	case unexplained && errors.Is(file, fs.ErrNotExist):
 		return errors.New("check the path")
 	case unexplained && errors.Is(file, fs.ErrExist):

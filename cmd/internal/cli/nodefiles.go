@@ -25,7 +25,9 @@ func ConfigFlag(c *cobra.Command) *string {
 }
 
 // ErrNoConfig is returned when no configuration is named and there is none in the usual places.
-var ErrNoConfig = errors.New("there is no node.yaml here or in /etc/hutong; name the node's configuration with --config, or run `hutong node install BUNDLE` first")
+var ErrNoConfig = errors.New(
+	"there is no node.yaml here or in /etc/hutong; name the node's configuration with --config, or run `hutong node install BUNDLE` first",
+)
 
 // ConfigFile returns given unless it is empty, and otherwise ./node.yaml or InstalledConfig, whichever exists first, or ErrNoConfig.
 func ConfigFile(given string) (string, error) {
@@ -59,7 +61,11 @@ func WithStoppedNode(c *cobra.Command, action func(cfg *config.Config, args []st
 //
 // The node must own every file there. For the installed node, root therefore becomes the directory's owner before the action, and must
 // have opened its own files by then. Elsewhere the command refuses to run as root if the directory belongs to another user.
-func WithNodeData(c *cobra.Command, unlock func(*cobra.Command, *config.Config) error, action func(*config.Config, []string) error) *cobra.Command {
+func WithNodeData(
+	c *cobra.Command,
+	unlock func(*cobra.Command, *config.Config) error,
+	action func(*config.Config, []string) error,
+) *cobra.Command {
 	file := ConfigFlag(c)
 	return Does(c, func(args []string) error {
 		cfg, err := LoadConfig(*file)
@@ -67,7 +73,9 @@ func WithNodeData(c *cobra.Command, unlock func(*cobra.Command, *config.Config) 
 			return err
 		}
 		if cfg.Mirror != nil {
-			return errors.New("this command is not for a mirror, which can fetch its data again (docs/operate/mirrors.md)")
+			return errors.New(
+				"this command is not for a mirror, which can fetch its data again (docs/operate/mirrors.md)",
+			)
 		}
 		if cfg.Dir != config.InstallDir {
 			err = keydir.CheckUser(cfg.DataDir)

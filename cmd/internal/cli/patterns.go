@@ -23,16 +23,25 @@ func Start(c *cobra.Command) (string, error) {
 	none := c.Flag("no-start").Value.String() == "true"
 	switch {
 	case none && c.Flags().Changed("start"):
-		return "", errors.New("--start and --no-start contradict each other; give --no-start only if the codes have no fixed beginning")
+		return "", errors.New(
+			"--start and --no-start contradict each other; give --no-start only if the codes have no fixed beginning",
+		)
 	case !none && start == "":
-		return "", errors.New("give --start with what the codes begin with, or --no-start if they have no fixed beginning")
+		return "", errors.New(
+			"give --start with what the codes begin with, or --no-start if they have no fixed beginning",
+		)
 	}
 	return start, nil
 }
 
 // KindFlag adds --kind. It has no default, because a printed code that is taken for live can make a paper valid.
 func KindFlag(c *cobra.Command, kind *pattern.Kind) {
-	c.Flags().StringVar((*string)(kind), "kind", "", "live if an app shows the code for a short time; printed if it is on paper or never changes")
+	c.Flags().StringVar(
+		(*string)(kind),
+		"kind",
+		"",
+		"live if an app shows the code for a short time; printed if it is on paper or never changes",
+	)
 	Require(c, "kind")
 }
 
@@ -43,7 +52,12 @@ func PatternFlags(c *cobra.Command) func(id string) (pattern.Pattern, error) {
 	KindFlag(c, &p.Kind)
 	c.Flags().StringVar(&p.Name, "name", "", "the code's name as its holders know it")
 	length := c.Flags().String("length", "", "bytes of the whole code, such as 63 or 100-400")
-	c.Flags().StringVar((*string)(&p.Alphabet), "alphabet", "", "characters between start and end: digits, hex, alphanumeric, base64, ascii, text or bytes")
+	c.Flags().StringVar(
+		(*string)(&p.Alphabet),
+		"alphabet",
+		"",
+		"characters between start and end: digits, hex, alphanumeric, base64, ascii, text or bytes",
+	)
 	c.Flags().StringVar(&p.End, "end", "", "what all these codes end with")
 	Require(c, "name", "length", "alphabet")
 	return func(id string) (_ pattern.Pattern, err error) {

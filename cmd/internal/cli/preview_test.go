@@ -27,10 +27,21 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	dir := t.TempDir()
 	now := Now()
 	protector := keyfile.Protector{Passphrase: []byte("a passphrase of the tests"), Rounds: 1}
-	c := trusttest.Must(coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{Operator: "国家政务服务平台"}, now))
+	c := trusttest.Must(coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{
+		Operator: "国家政务服务平台",
+	}, now))
 	nodes := trusttest.Must(province.Layout([]string{"127.0.0.1"}, 7100, 3))
-	p := trusttest.Must(province.Create(filepath.Join(dir, "p"), protector, province.Options{Code: "310000", Nodes: nodes}))
-	trusttest.Must(c.Admit(trusttest.Must(keydir.Read(filepath.Join(p.Dir(), province.RequestFile))), coordinator.Terms{}, protector, now))
+	p := trusttest.Must(province.Create(
+		filepath.Join(dir, "p"),
+		protector,
+		province.Options{Code: "310000", Nodes: nodes},
+	))
+	trusttest.Must(c.Admit(
+		trusttest.Must(keydir.Read(filepath.Join(p.Dir(), province.RequestFile))),
+		coordinator.Terms{},
+		protector,
+		now,
+	))
 	for i := range 2 {
 		trusttest.Must(c.Sign(c.KeyFile(i), protector, now, 30))
 	}
@@ -52,7 +63,12 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	}
 	cas := []*trusttest.CA{root.Subordinate("上海市数字证书认证中心"), root.Subordinate("北京数字认证")}
 	for i := range 200 {
-		a := add(fmt.Sprintf("a-%03d", i), i, list.RoleIssuer, cas[i%2].Certify(certs.Template{CommonName: fmt.Sprint("第", i, "局")}, key))
+		a := add(
+			fmt.Sprintf("a-%03d", i),
+			i,
+			list.RoleIssuer,
+			cas[i%2].Certify(certs.Template{CommonName: fmt.Sprint("第", i, "局")}, key),
+		)
 		a.CredentialTypes = []string{fmt.Sprint("type-", i%40)}
 		a.StatusSigner = list.SignerOperator
 		a.StatusCoverage.Interval = 600
@@ -60,7 +76,12 @@ func TestFirstListFitsAScreen(t *testing.T) {
 	add("ca-1", 900, list.RoleCA, cas[0].Certificate)
 	add("ca-2", 900, list.RoleCA, cas[1].Certificate)
 	add("maker", 900, list.RoleSealMaker, cas[0].Certify(certs.Template{CommonName: "上海市电子印章系统"}, key))
-	add("stamper", 900, list.RoleTimeStamp, cas[0].Certify(certs.Template{CommonName: "时间戳", ExtendedKeyUsage: []string{certs.TimeStamping}}, key))
+	add(
+		"stamper",
+		900,
+		list.RoleTimeStamp,
+		cas[0].Certify(certs.Template{CommonName: "时间戳", ExtendedKeyUsage: []string{certs.TimeStamping}}, key),
+	)
 
 	preview := trusttest.Must(p.List.Preview(now, signing.DefaultDays))
 	for _, language := range []i18n.Language{i18n.EN, i18n.ZH} {

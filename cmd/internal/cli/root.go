@@ -58,9 +58,16 @@ func Root(commands ...*cobra.Command) *cobra.Command {
 	root.SilenceUsage = true
 	flags := root.PersistentFlags()
 	output := flags.StringP("output", "o", "table", "table or json (one object on standard output)")
-	flags.String("passphrase-file", "", "file with the passphrase of the keys (default: $"+keyfile.PassphraseVariable+", or a prompt)")
-	flags.Func("key-server", "the `socket` of a key server that makes and uses the keys (default: $"+keyfile.KeyServerVariable+")",
-		func(socket string) error { return os.Setenv(keyfile.KeyServerVariable, socket) })
+	flags.String(
+		"passphrase-file",
+		"",
+		"file with the passphrase of the keys (default: $"+keyfile.PassphraseVariable+", or a prompt)",
+	)
+	flags.Func(
+		"key-server",
+		"the `socket` of a key server that makes and uses the keys (default: $"+keyfile.KeyServerVariable+")",
+		func(socket string) error { return os.Setenv(keyfile.KeyServerVariable, socket) },
+	)
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if *output != "table" && *output != "json" {
 			return fmt.Errorf("-o %.20q, want table or json", *output)

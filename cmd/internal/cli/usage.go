@@ -16,9 +16,11 @@ var (
 	strayWord  = regexp.MustCompile(`^unknown command "([a-z][a-z-]{0,20})" for `)
 	notSet     = regexp.MustCompile(`^required flag\(s\) (.*) not set$`)
 	noneOf     = regexp.MustCompile(`^at least one of the flags in the group \[(.*)\] is required$`)
-	notAllOf   = regexp.MustCompile(`^if any flags in the group \[(.*)\] are set they must all be set; missing \[(.*)\]$`)
-	severalOf  = regexp.MustCompile(`^if any flags in the group .* none of the others can be; \[(.*)\] were all set$`)
-	flagName   = regexp.MustCompile(`[a-z][a-z0-9-]*`)
+	notAllOf   = regexp.MustCompile(
+		`^if any flags in the group \[(.*)\] are set they must all be set; missing \[(.*)\]$`,
+	)
+	severalOf = regexp.MustCompile(`^if any flags in the group .* none of the others can be; \[(.*)\] were all set$`)
+	flagName  = regexp.MustCompile(`[a-z][a-z0-9-]*`)
 )
 
 // usageError turns an error of cobra or pflag about the command line of c into a sentence that says what to type. It returns others

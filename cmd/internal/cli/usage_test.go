@@ -54,7 +54,8 @@ func TestUsageErrors(t *testing.T) {
 	} {
 		var errs strings.Builder
 		code := Run(sampleRoot(), append([]string{"--lang=zh"}, strings.Fields(line)...), nil, io.Discard, &errs)
-		_, english, _ := strings.Cut(strings.TrimSpace(errs.String()), "\nEnglish: ") // present only after a translation
+		// present only after a translation
+		_, english, _ := strings.Cut(strings.TrimSpace(errs.String()), "\nEnglish: ")
 		if english != want || (code == ExitCouldNotRun) != (want != "") {
 			t.Errorf("hutong %s = %d, %q, want Chinese and %q", line, code, errs.String(), want)
 		}

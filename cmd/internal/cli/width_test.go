@@ -55,7 +55,12 @@ func TestWrap(t *testing.T) {
 }
 
 func TestTruncate(t *testing.T) {
-	for s, want := range map[string]string{"上海市": "上海市", "内蒙古自治区": "内蒙古自治区", "内蒙古自治区人": "内蒙古自治…", "abcdefghijklm": "abcdefghijk…"} {
+	for s, want := range map[string]string{
+		"上海市":           "上海市",
+		"内蒙古自治区":        "内蒙古自治区",
+		"内蒙古自治区人":       "内蒙古自治…",
+		"abcdefghijklm": "abcdefghijk…",
+	} {
 		if got := Truncate(s, 12); got != want {
 			t.Errorf("Truncate(%q, 12) = %q, want %q", s, got, want)
 		}

@@ -22,8 +22,12 @@ type vault struct {
 
 func (w *world) newVault(ctx context.Context, root, name string) (vault, error) {
 	if w.gm == nil {
-		protector := keyfile.Protector{Passphrase: []byte(w.passphrase), Rounds: 2048} // the passphrase is random, so few rounds suffice
-		return vault{protector: protector, env: []string{keyfile.PassphraseVariable + "=" + w.passphrase, keyfile.KeyServerVariable + "="}}, nil
+		// the passphrase is random, so few rounds suffice
+		protector := keyfile.Protector{Passphrase: []byte(w.passphrase), Rounds: 2048}
+		return vault{
+			protector: protector,
+			env:       []string{keyfile.PassphraseVariable + "=" + w.passphrase, keyfile.KeyServerVariable + "="},
+		}, nil
 	}
 	dir := filepath.Join(root, "keyservers", name)
 	if err := keyserver.Create(dir, w.gm.passphrase); err != nil {

@@ -27,8 +27,11 @@ var samples = []phone.Sample{
 func (s *story) openPhone() (*phone.Server, error) {
 	v := &s.visit
 	return phone.Open(phone.Config{
-		Holder:     holder,
-		Licences:   []phone.Licence{{Title: drivingTitle, Identifier: v.driving}, {Title: v.home.kind, Identifier: v.kept}},
+		Holder: holder,
+		Licences: []phone.Licence{
+			{Title: drivingTitle, Identifier: v.driving},
+			{Title: v.home.kind, Identifier: v.kept},
+		},
 		Counter:    v.away.consoleURL(),
 		ClerkToken: v.clerk.token,
 		Samples:    samples,
@@ -46,11 +49,18 @@ func (a app) Code(ctx context.Context, identifier string) (string, error) {
 
 func (a app) Requests(ctx context.Context) ([]phone.Request, error) {
 	pending, err := a.home.counter(ctx).Consents(ctx, a.holdersToken, "")
-	offices := map[string]string{string(a.hall): hallName, a.away.authority.Request.Authority: a.away.authority.Request.Name}
+	offices := map[string]string{
+		string(a.hall):                     hallName,
+		a.away.authority.Request.Authority: a.away.authority.Request.Name,
+	}
 	requests := []phone.Request{}
 	for _, c := range pending.Consents {
 		if title := a.titles[identifier.Canonical(c.Identifier)]; title != "" {
-			requests = append(requests, phone.Request{PendingConsent: c, Office: cmp.Or(offices[string(c.Authority)], string(c.Authority)), Licence: title})
+			requests = append(requests, phone.Request{
+				PendingConsent: c,
+				Office:         cmp.Or(offices[string(c.Authority)], string(c.Authority)),
+				Licence:        title,
+			})
 		}
 	}
 	return requests, err
@@ -66,6 +76,9 @@ func (v *visit) liveCode(ctx context.Context, p pattern.Pattern, identifier stri
 	if err != nil {
 		return "", err
 	}
-	code, err := licencestore.RequestCode(ctx, "http://"+v.storeAddress, string(token), licencestore.CodeRequest{Start: p.Start, Identifiers: []string{identifier}})
+	code, err := licencestore.RequestCode(ctx, "http://"+v.storeAddress, string(token), licencestore.CodeRequest{
+		Start:       p.Start,
+		Identifiers: []string{identifier},
+	})
 	return code.Code, err
 }

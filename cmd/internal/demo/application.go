@@ -20,14 +20,16 @@ func (s *story) applied(ctx context.Context) error {
 	at := s.visit.away
 	const serial = "第 0001 号"
 	var signedRange []byte
-	file, err := pdfbuild.New(pdfbuild.Page{Lines: []string{from.kind + "（演示）", serial, holder}}).Seal(pdfbuild.Signature{
-		SubFilter: "GM.sm2seal",
-		Time:      now(),
-		Sign: func(signed []byte) ([]byte, error) {
-			signedRange = signed
-			return from.sealValue(signed)
+	file, err := pdfbuild.New(pdfbuild.Page{Lines: []string{from.kind + "（演示）", serial, holder}}).Seal(
+		pdfbuild.Signature{
+			SubFilter: "GM.sm2seal",
+			Time:      now(),
+			Sign: func(signed []byte) ([]byte, error) {
+				signedRange = signed
+				return from.sealValue(signed)
+			},
 		},
-	})
+	)
 	if err != nil {
 		return fmt.Errorf("sealing a PDF: %w", err)
 	}
@@ -43,7 +45,10 @@ func (s *story) applied(ctx context.Context) error {
 		a := from.sealer
 		events := []api.Event{{Kind: kind, File: sm3.Sum(signedRange), Status: status}}
 		return s.spread(ctx, step, p, expected, func() error {
-			_, err := from.counter(ctx).PushEvents(a.signing(ctx), a.token, api.Events{Authority: a.Request.Authority, Events: events})
+			_, err := from.counter(ctx).PushEvents(a.signing(ctx), a.token, api.Events{
+				Authority: a.Request.Authority,
+				Events:    events,
+			})
 			return err
 		})
 	}
@@ -56,9 +61,21 @@ func (s *story) applied(ctx context.Context) error {
 		file     []byte
 		expected expect
 	}{
-		{phrase.New("PDF, number altered"), bytes.Replace(file.Data, []byte(pdfbuild.Text(serial)), []byte(pdfbuild.Text("第 0002 号")), 1), expect{"invalid", "signature-invalid"}},
-		{phrase.New("PDF, page replaced"), file.Update(pdfbuild.Objects{pdfbuild.ContentObject: pdfbuild.Content("别的证书")}).Data, expect{"indeterminate", "changed-after-sealing"}},
-		{phrase.New("PDF, saved anew"), slices.Concat(file.Data[:header], []byte("%another writer\n"), file.Data[header:]), expect{"indeterminate", "file-rewritten"}},
+		{
+			phrase.New("PDF, number altered"),
+			bytes.Replace(file.Data, []byte(pdfbuild.Text(serial)), []byte(pdfbuild.Text("第 0002 号")), 1),
+			expect{"invalid", "signature-invalid"},
+		},
+		{
+			phrase.New("PDF, page replaced"),
+			file.Update(pdfbuild.Objects{pdfbuild.ContentObject: pdfbuild.Content("别的证书")}).Data,
+			expect{"indeterminate", "changed-after-sealing"},
+		},
+		{
+			phrase.New("PDF, saved anew"),
+			slices.Concat(file.Data[:header], []byte("%another writer\n"), file.Data[header:]),
+			expect{"indeterminate", "file-rewritten"},
+		},
 	} {
 		if err := s.judge(ctx, c.step, issued{from: from, text: string(c.file)}, at, c.expected); err != nil {
 			return err

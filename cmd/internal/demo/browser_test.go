@@ -104,7 +104,10 @@ func checkLicence(t *testing.T, counter *browsertest.Page, c Console, state, wan
 // checkLiveCodes gives the counter a picture of the phone's code, and then the text of the next code.
 func checkLiveCodes(t *testing.T, phone, counter *browsertest.Page, c Console) {
 	var first struct{ PNG []byte }
-	phone.Eval(`fetch("config").then((r) => r.json()).then((c) => fetch("codes/" + c.licences[0].identifier, { method: "POST" })).then((r) => r.json())`, &first)
+	phone.Eval(
+		`fetch("config").then((r) => r.json()).then((c) => fetch("codes/" + c.licences[0].identifier, { method: "POST" })).then((r) => r.json())`,
+		&first,
+	)
 	file := filepath.Join(t.TempDir(), "code.png")
 	if err := os.WriteFile(file, first.PNG, 0o600); err != nil {
 		t.Fatal(err)
@@ -139,7 +142,8 @@ func checkSamples(t *testing.T, counter *browsertest.Page, c Console) {
 			t.Fatalf("saving %s: status %d, %v", s.File, status, err)
 		}
 		drop(counter, c, file)
-		counter.Wait(fmt.Sprintf(`document.querySelector(".verdict.%s")`, map[bool]string{true: "ok", false: "no"}[s.Valid]))
+		counter.Wait(fmt.Sprintf(`document.querySelector(".verdict.%s")`,
+			map[bool]string{true: "ok", false: "no"}[s.Valid]))
 	}
 	root := "http://" + must(url.Parse(c.Phone)).Host
 	for _, hidden := range []string{root + "/", root + "/config", c.Phone + "samples/..%2frequester.token"} {
@@ -157,7 +161,10 @@ func get(t *testing.T, url string) (status int, body []byte) {
 
 // checkConsent asks for a copy twice, from the result and with nothing typed. The holder refuses the first and agrees to the second.
 func checkConsent(t *testing.T, phone, counter *browsertest.Page, c Console) {
-	for _, step := range []struct{ button, state, atCounter string }{{"拒绝", "refused", "持证人没有同意"}, {"同意", "agreed", "已收到加注件"}} {
+	for _, step := range []struct{ button, state, atCounter string }{
+		{"拒绝", "refused", "持证人没有同意"},
+		{"同意", "agreed", "已收到加注件"},
+	} {
 		drop(counter, c, filepath.Join(c.Documents, drivingFile))
 		counter.Wait(`document.querySelector(".verdict.ok")`)
 		counter.Press("调取加注件")

@@ -92,7 +92,10 @@ type stream struct {
 }
 
 func tshark(file, filter string, fields ...string) string {
-	args := []string{"-n", "-r", file, "-d", "tcp.port==1-65535,tls", "-o", "tcp.reassemble_out_of_order:TRUE", "-Y", filter, "-T", "fields"}
+	args := []string{
+		"-n", "-r", file, "-d", "tcp.port==1-65535,tls", "-o", "tcp.reassemble_out_of_order:TRUE", "-Y", filter,
+		"-T", "fields",
+	}
 	for _, f := range fields {
 		args = append(args, "-e", f)
 	}
@@ -105,8 +108,17 @@ func readStreams(t *testing.T, file string) map[string]*stream {
 		t.Errorf("packets other than TCP:\n%s", other)
 	}
 	all := map[string]*stream{}
-	packets := tshark(file, "tcp.len > 0",
-		"tcp.stream", "tcp.srcport", "tcp.seq", "tcp.payload", "tls.record.version", "tls.handshake.type", "tls.handshake.ciphersuite")
+	packets := tshark(
+		file,
+		"tcp.len > 0",
+		"tcp.stream",
+		"tcp.srcport",
+		"tcp.seq",
+		"tcp.payload",
+		"tls.record.version",
+		"tls.handshake.type",
+		"tls.handshake.ciphersuite",
+	)
 	for line := range strings.Lines(packets) {
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		if all[f[0]] == nil {

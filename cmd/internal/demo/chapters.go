@@ -26,16 +26,25 @@ func (s *story) chapters() []chapter {
 	if s.gm == nil { // the app's part needs a store that speaks plain HTTP, and the mirror has no TLCP pair
 		all = append(all,
 			chapter{s.scanned, phrase.New("The clerk scans the live code on the holder's phone. It works only once.")},
-			chapter{s.mirrored, phrase.New("A mirror in Pudong has no key. It judges like a node and learns revocations.")},
+			chapter{
+				s.mirrored,
+				phrase.New("A mirror in Pudong has no key. It judges like a node and learns revocations."),
+			},
 		)
 	}
 	all = append(all,
 		chapter{s.applied, phrase.New("A sealed PDF is valid once its issuer affirms it, and until it is revoked.")},
 		chapter{s.leaderKilled, phrase.New("The leading node of Zhejiang is killed. Its counters go on verifying.")},
-		chapter{s.issuerWithdrawn, phrase.New("Guangdong withdraws an issuer. Only what it issued before stays valid.")},
+		chapter{
+			s.issuerWithdrawn,
+			phrase.New("Guangdong withdraws an issuer. Only what it issued before stays valid."),
+		},
 	)
 	if s.gm != nil {
-		all = append(all, chapter{s.inspected, phrase.New("An assessor tampers with settings, audit log and data. Each change is noticed.")})
+		all = append(all, chapter{
+			s.inspected,
+			phrase.New("An assessor tampers with settings, audit log and data. Each change is noticed."),
+		})
 	}
 	return all
 }

@@ -72,7 +72,10 @@ func TestNothingInClear(t *testing.T) {
 		}
 		onDisk := slices.Concat(slices.Collect(maps.Values(r.secrets.InDir(t, r.dir)))...)
 		wantFound(t, "files", onDisk, licencestore.NodeTokenFile)
-		wantFound(t, "traffic", r.inStreams(), holder, holderNumber, purpose, r.visit.revoked, "credential", "handle", "machine token", licencestore.NodeTokenFile)
+		wantFound(
+			t, "traffic", r.inStreams(), holder, holderNumber, purpose, r.visit.revoked, "credential", "handle",
+			"machine token", licencestore.NodeTokenFile,
+		)
 	})
 }
 
@@ -96,7 +99,8 @@ type recording struct {
 func record(t *testing.T, gm bool) *recording {
 	var out bytes.Buffer
 	o := Options{Binary: tier.Program(t), GM: gm, Out: i18n.EN.To(&out)}
-	r := &recording{story: newStory(o), dir: must(os.MkdirTemp(t.TempDir(), strings.Repeat("x", 100)))} // too long for a socket
+	// too long for a socket
+	r := &recording{story: newStory(o), dir: must(os.MkdirTemp(t.TempDir(), strings.Repeat("x", 100)))}
 	file := filepath.Join(cmp.Or(*keepCaptures, t.TempDir()), filepath.Base(t.Name())+".pcapng")
 	t.Setenv("TMPDIR", r.dir) // so that the search includes forgotten temporary files
 	capture(t, file, func() {

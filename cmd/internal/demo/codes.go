@@ -17,7 +17,15 @@ var (
 
 func liveCode(id, name, start string) pattern.Pattern {
 	n := len(start) + licencestore.CodeDigits
-	return pattern.Pattern{ID: id, Name: name, Start: start, MinLength: n, MaxLength: n, Alphabet: pattern.Hex, Kind: pattern.Live}
+	return pattern.Pattern{
+		ID:        id,
+		Name:      name,
+		Start:     start,
+		MinLength: n,
+		MaxLength: n,
+		Alphabet:  pattern.Hex,
+		Kind:      pattern.Live,
+	}
 }
 
 // patternsOf returns the shapes of a province's own codes.
@@ -40,7 +48,13 @@ func (s *story) scanned(ctx context.Context) error {
 	t.scan(ctx, phrase.New("scanned, not signed in"), "", q, expect{"indeterminate", "code-needs-home"})
 	t.scan(ctx, phrase.New("scanned by the clerk"), v.clerk.token, q, expect{"valid", "home-confirmed"})
 	t.scan(ctx, phrase.New("scanned again"), v.clerk.token, q, expect{"indeterminate", "code-needs-refresh"})
-	t.scan(ctx, phrase.New("code of the revoked title"), v.clerk.token, t.show(ctx, appCode, v.revoked), expect{"invalid", "credential-revoked"})
+	t.scan(
+		ctx,
+		phrase.New("code of the revoked title"),
+		v.clerk.token,
+		t.show(ctx, appCode, v.revoked),
+		expect{"invalid", "credential-revoked"},
+	)
 	q = t.show(ctx, bareCode, v.kept)
 	t.scan(ctx, phrase.New("a bare number: whose?"), v.clerk.token, q, expect{"indeterminate", "code-ambiguous"})
 	q.Province = string(v.home.Code)

@@ -16,11 +16,14 @@ import (
 
 // A Console is the last line of --serve --json.
 type Console struct {
-	Line             // step "console", at: the province
-	URL       string `json:"url"`
-	Phone     string `json:"phone,omitempty"` // URL of the page that plays the holder's phone
-	Documents string `json:"documents"`       // directory of the files to drop on the page
-	Tokens    string `json:"tokens"`          // directory of operator.token, officer.token, requester.token and holders.token
+	Line        // step "console", at: the province
+	URL  string `json:"url"`
+	// URL of the page that plays the holder's phone
+	Phone string `json:"phone,omitempty"`
+	// directory of the files to drop on the page
+	Documents string `json:"documents"`
+	// directory of operator.token, officer.token, requester.token and holders.token
+	Tokens string `json:"tokens"`
 }
 
 // writeTokens writes the tokens for signing in to m's console, and those of the visit, into dir.
@@ -116,9 +119,14 @@ func (s *story) showGM(m *member) error {
 	n := m.cluster.Nodes[0]
 	url := "https://" + n.Config.API.Console.Listen + console.Path
 	if s.form == JSON {
-		return json.NewEncoder(s.out.Out).Encode(Console{Line: Line{Step: phrase.Word("console"), At: string(m.Code)}, URL: url, Documents: s.keep})
+		return json.NewEncoder(s.out.Out).Encode(Console{
+			Line:      Line{Step: phrase.Word("console"), At: string(m.Code)},
+			URL:       url,
+			Documents: s.keep,
+		})
 	}
-	s.out.Printf(`
+	s.out.Printf(
+		`
 Try:
   export %[1]s
   hutong verify --node %[2]s %[3]s/*
@@ -128,6 +136,13 @@ Try:
   hutong keys report --socket %[6]s
 
 Ctrl-C stops the demo.
-`, strings.Join(m.operatorEnv(n), "\n  export "), n.Client.Base(), s.keep, n.ConfigFile, m.path(province.AuditKeysFile), n.Config.Keys.Server)
+`,
+		strings.Join(m.operatorEnv(n), "\n  export "),
+		n.Client.Base(),
+		s.keep,
+		n.ConfigFile,
+		m.path(province.AuditKeysFile),
+		n.Config.Keys.Server,
+	)
 	return nil
 }

@@ -70,7 +70,8 @@ func (s *story) play(ctx context.Context, dir string, o Options) (err error) {
 		_ = s.Close() // after an interrupt, nodes that are still starting do not exit cleanly
 		_ = s.visit.store.Stop()
 		if s.gm != nil {
-			_ = localnet.Parallel(s.gm.keyServers, (*localnet.KeyServer).Stop) // last, because a stopping node seals its audit log
+			// last, because a stopping node seals its audit log
+			_ = localnet.Parallel(s.gm.keyServers, (*localnet.KeyServer).Stop)
 			err = errors.Join(err, os.RemoveAll(s.gm.sockets))
 		}
 	}()
@@ -208,5 +209,6 @@ func (s *story) printNodes() {
 		s.out.Printf("  hutong verify --node %s %s/*\n", at, s.keep)
 	}
 	s.out.Printf("  curl -s '%s/readyz?verbose'\n  curl -s %s/v1/node\n", at, at)
-	s.out.Printf("  curl -s -H 'Content-Type: text/plain' %s/v1/verify --data-raw \\\n    '%s'\n", at, s.valid[s.members[0]].text)
+	s.out.Printf("  curl -s -H 'Content-Type: text/plain' %s/v1/verify --data-raw \\\n    '%s'\n",
+		at, s.valid[s.members[0]].text)
 }

@@ -19,7 +19,13 @@ import (
 func TestLinesFit80Columns(t *testing.T) {
 	var out bytes.Buffer
 	r := &report{out: i18n.EN.To(&out), form: Table}
-	r.add(Line{Step: phrase.Word(strings.Repeat("证照", 40)), Verdict: "indeterminate", Reason: strings.Repeat("x", 60), Expected: "indeterminate", MS: 12345.6})
+	r.add(Line{
+		Step:     phrase.Word(strings.Repeat("证照", 40)),
+		Verdict:  "indeterminate",
+		Reason:   strings.Repeat("x", 60),
+		Expected: "indeterminate",
+		MS:       12345.6,
+	})
 	r.add(Line{Step: phrase.Word("kill -9 330000-1")})
 	for line := range strings.Lines(out.String()) {
 		width := 0
@@ -33,11 +39,20 @@ func TestLinesFit80Columns(t *testing.T) {
 }
 
 func TestReportIsInOneLanguage(t *testing.T) {
-	for language, want := range map[i18n.Language]string{i18n.EN: "step verdict reason ms ✓ Shanghai revokes invalid expired 1.0", i18n.ZH: "步骤 判定 原因 毫秒 ✓ 上海吊销 无效 expired 1.0"} {
+	for language, want := range map[i18n.Language]string{
+		i18n.EN: "step verdict reason ms ✓ Shanghai revokes invalid expired 1.0",
+		i18n.ZH: "步骤 判定 原因 毫秒 ✓ 上海吊销 无效 expired 1.0",
+	} {
 		var out strings.Builder
 		r := &report{out: language.To(&out), form: Table}
 		r.columnHeadings()
-		r.add(Line{Step: phrase.New("%s revokes", phrase.Word("Shanghai")), Verdict: "invalid", Reason: "expired", Expected: "invalid", MS: 1})
+		r.add(Line{
+			Step:     phrase.New("%s revokes", phrase.Word("Shanghai")),
+			Verdict:  "invalid",
+			Reason:   "expired",
+			Expected: "invalid",
+			MS:       1,
+		})
 		if got := i18n.Key(strings.ReplaceAll(out.String(), "─", "")); got != want {
 			t.Errorf("%s: printed %q, want %q", language, got, want)
 		}

@@ -30,11 +30,25 @@ func (s *story) documents(ctx context.Context) error {
 	if err := s.keepDocument("photo.jpg", photo); err != nil {
 		return err
 	}
-	err = s.verify(ctx, phrase.New("photo of a code"), from, verdict.Request{Credential: photo}, at, expect{"valid", "part-judged"})
+	err = s.verify(
+		ctx,
+		phrase.New("photo of a code"),
+		from,
+		verdict.Request{Credential: photo},
+		at,
+		expect{"valid", "part-judged"},
+	)
 	if err != nil {
 		return err
 	}
-	err = s.verify(ctx, phrase.New("only a link"), from, verdict.Request{Credential: "https://example.org/licence"}, at, expect{"not-read", ""})
+	err = s.verify(
+		ctx,
+		phrase.New("only a link"),
+		from,
+		verdict.Request{Credential: "https://example.org/licence"},
+		at,
+		expect{"not-read", ""},
+	)
 	if err != nil {
 		return err
 	}
@@ -42,15 +56,33 @@ func (s *story) documents(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(s.awaitSubjectKey(ctx, from, good), s.keepDocument("sealed.ofd", good), s.keepDocument("altered.ofd", altered))
+	err = errors.Join(
+		s.awaitSubjectKey(ctx, from, good),
+		s.keepDocument("sealed.ofd", good),
+		s.keepDocument("altered.ofd", altered),
+	)
 	if err != nil {
 		return err
 	}
-	err = s.verify(ctx, phrase.New("sealed OFD"), from, verdict.Request{Credential: good}, at, expect{"valid", "status-not-published"})
+	err = s.verify(
+		ctx,
+		phrase.New("sealed OFD"),
+		from,
+		verdict.Request{Credential: good},
+		at,
+		expect{"valid", "status-not-published"},
+	)
 	if err != nil {
 		return err
 	}
-	return s.verify(ctx, phrase.New("OFD, page altered"), from, verdict.Request{Credential: altered}, at, expect{"invalid", "signature-invalid"})
+	return s.verify(
+		ctx,
+		phrase.New("OFD, page altered"),
+		from,
+		verdict.Request{Credential: altered},
+		at,
+		expect{"invalid", "signature-invalid"},
+	)
 }
 
 // keepDocument saves a document if Options.Keep is set.

@@ -49,7 +49,9 @@ func (s *story) found(ctx context.Context) (err error) {
 	for _, m := range s.members {
 		step(phrase.New("%s signs its trust list", m.short), m.Code, func() error { return s.publishFirstList(ctx, m) })
 	}
-	step(phrase.New("all nodes in sync"), "", func() error { return s.Await(ctx, "to know every province", localnet.Timeout, knowsAll) })
+	step(phrase.New("all nodes in sync"), "", func() error {
+		return s.Await(ctx, "to know every province", localnet.Timeout, knowsAll)
+	})
 	return err
 }
 
@@ -71,7 +73,12 @@ func (w *world) admit(m *member) error {
 var catalogue = national.Catalogue{
 	{Code: typeIdentity, NameZH: "居民身份证", NameEN: "Resident identity card", DefinedBy: "公安部", Kind: "身份证"},
 	{Code: typeDriving, NameZH: "机动车驾驶证", NameEN: "Driving licence", DefinedBy: "公安部", Kind: "驾驶证"},
-	{Code: typeBuilder, NameZH: "二级建造师注册证书", NameEN: "Builder's registration, second class", DefinedBy: "住房和城乡建设部"},
+	{
+		Code:      typeBuilder,
+		NameZH:    "二级建造师注册证书",
+		NameEN:    "Builder's registration, second class",
+		DefinedBy: "住房和城乡建设部",
+	},
 	{Code: typeTitle, NameZH: "不动产权证书", NameEN: "Property title", DefinedBy: "自然资源部"},
 }
 
@@ -105,7 +112,8 @@ func (w *world) configure(ctx context.Context, m *member) error {
 	for _, n := range m.cluster.Nodes {
 		n.Config.Cluster.RaftHeartbeat = config.Duration(raftHeartbeat)
 		n.Config.Federation.Exchange = config.Duration(exchange)
-		if n.Binary != "" { // Each process would test and build its SM2 tables, which pays only after thousands of verdicts. SelfTest keeps them.
+		// Each process would test and build its SM2 tables, which pays only after thousands of verdicts. SelfTest keeps them.
+		if n.Binary != "" {
 			n.Config.Verify.TablesMiB = new(0)
 		}
 	}
@@ -143,7 +151,11 @@ func (w *world) publishFirstList(ctx context.Context, m *member) error {
 	grants := map[*issuer]province.AnchorGrant{m.authority: {Types: types, Formats: []string{qrcode.FormatHT1}}}
 	if m.sealer != nil {
 		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Coverage: list.CoverageNone}
-		grants[m.sealMaker] = province.AnchorGrant{Roles: []list.Role{list.RoleSealMaker}, Formats: sealed, Coverage: list.CoverageNone}
+		grants[m.sealMaker] = province.AnchorGrant{
+			Roles:    []list.Role{list.RoleSealMaker},
+			Formats:  sealed,
+			Coverage: list.CoverageNone,
+		}
 	}
 	if m == w.visit.home {
 		grants[m.sealer] = province.AnchorGrant{Types: types, Formats: sealed, Signer: list.SignerOperator}

@@ -86,7 +86,10 @@ func (g *gm) run(ctx context.Context, env []string, args ...string) (string, err
 func (g *gm) addKeys(m *member) error {
 	_, tokenErr := access.Remove(m.TokensFile(), "operator")
 	err := errors.Join(
-		tokenErr, os.Remove(m.path(profile.File)), m.SetTLCP(province.Connections(), nil, m.own.protector, time.Now()), m.SetSignedConfiguration(true),
+		tokenErr,
+		os.Remove(m.path(profile.File)),
+		m.SetTLCP(province.Connections(), nil, m.own.protector, time.Now()),
+		m.SetSignedConfiguration(true),
 	)
 	// A handshake shows the certificates in clear, so they name posts.
 	if err := errors.Join(err, m.issuePair(counterPair, "counter"), m.issuePair(operatorPair, "operator")); err != nil {
@@ -96,11 +99,18 @@ func (g *gm) addKeys(m *member) error {
 	if err != nil {
 		return err
 	}
-	return access.Enrol(m.TokensFile(), access.Principal{Name: g.nextStaffNumber(), Role: access.RoleOperator}, certificate)
+	return access.Enrol(m.TokensFile(), access.Principal{
+		Name: g.nextStaffNumber(),
+		Role: access.RoleOperator,
+	}, certificate)
 }
 
 func (m *member) issuePair(file, name string, hosts ...string) error {
-	_, err := m.TLCP().Issue(province.Pair{File: m.path(file), Name: name, Hosts: hosts, Protector: m.users.protector}, m.own.protector, time.Now())
+	_, err := m.TLCP().Issue(
+		province.Pair{File: m.path(file), Name: name, Hosts: hosts, Protector: m.users.protector},
+		m.own.protector,
+		time.Now(),
+	)
 	return err
 }
 
@@ -182,7 +192,9 @@ func (g *gm) protectStore(ctx context.Context, v *visit) error {
 	if err != nil {
 		return err
 	}
-	v.store.Args = append(v.store.Args, "--tlcp-server-cert", m.path(storePair), "--tlcp-client-ca", m.path(province.TLCPCAFile))
+	v.store.Args = append(
+		v.store.Args, "--tlcp-server-cert", m.path(storePair), "--tlcp-client-ca", m.path(province.TLCPCAFile),
+	)
 	out, err := g.run(ctx, m.own.env, append(slices.Clone(v.store.Args), "--sign-with", m.path("keys/config.pem"))...)
 	_, v.store.Pin, _ = strings.Cut(strings.TrimSpace(out), signedfile.PinVariable+"=")
 	return err

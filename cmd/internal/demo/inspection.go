@@ -37,19 +37,24 @@ var accepted = expect{"accepted", ""}
 func (s *story) inspected(ctx context.Context) error {
 	m := s.visit.home
 	t := inspection{sequence: sequence{story: s}, at: m, backup: m.path("backup.snapshot")}
-	records := largest(m.path(founding.InstallDir + "/node-*/data/records/*.log")) // not every node has received records of use
+	// not every node has received records of use
+	records := largest(m.path(founding.InstallDir + "/node-*/data/records/*.log"))
 	for _, t.node = range m.cluster.Nodes {
 		if strings.HasPrefix(records, t.node.DataDir()) {
 			break
 		}
 	}
-	s.heading("Signing in with SM2 certificates over TLCP\n  The access list is signed but not secret, so it has staff numbers")
+	s.heading(
+		"Signing in with SM2 certificates over TLCP\n  The access list is signed but not secret, so it has staff numbers",
+	)
 	t.signIn(ctx)
 	if t.err != nil {
 		return t.err
 	}
 	s.heading("Tampering with the files of a node")
-	t.step(phrase.New("stop node %s", t.node.Name), m, expect{}, func() (expect, error) { return expect{}, t.node.Stop() })
+	t.step(phrase.New("stop node %s", t.node.Name), m, expect{}, func() (expect, error) {
+		return expect{}, t.node.Stop()
+	})
 	t.tamperWithSettings(ctx)
 	t.tamperWithAuditLog(ctx)
 	t.tamperWithData(ctx)
@@ -86,9 +91,24 @@ func (t *inspection) signIn(ctx context.Context) {
 
 func (t *inspection) tamperWithSettings(ctx context.Context) {
 	t.refuses(ctx, []string{"node", "run", "--config", t.node.ConfigFile},
-		tampering{phrase.New("access changed"), "bad-signature", t.node.Config.Path(config.SettingsFile), promoteHolders},
-		tampering{phrase.New("configuration changed"), "bad-signature", t.node.ConfigFile, replace("- console", "- api")},
-		tampering{phrase.New("signature removed"), "unsigned", t.node.ConfigFile, byLine(func(l [][]byte) [][]byte { return l[1:] })},
+		tampering{
+			phrase.New("access changed"),
+			"bad-signature",
+			t.node.Config.Path(config.SettingsFile),
+			promoteHolders,
+		},
+		tampering{
+			phrase.New("configuration changed"),
+			"bad-signature",
+			t.node.ConfigFile,
+			replace("- console", "- api"),
+		},
+		tampering{
+			phrase.New("signature removed"),
+			"unsigned",
+			t.node.ConfigFile,
+			byLine(func(l [][]byte) [][]byte { return l[1:] }),
+		},
 	)
 }
 
@@ -97,9 +117,19 @@ func (t *inspection) tamperWithAuditLog(ctx context.Context) {
 	segment := largest(t.node.DataDir() + "-audit/*.log")
 	t.accepts(ctx, phrase.New("audit log, untouched"), verify...)
 	t.refuses(ctx, verify,
-		tampering{phrase.New("  a line taken out"), "line-removed", segment, byLine(func(l [][]byte) [][]byte { return slices.Delete(l, 1, 2) })},
+		tampering{
+			phrase.New("  a line taken out"),
+			"line-removed",
+			segment,
+			byLine(func(l [][]byte) [][]byte { return slices.Delete(l, 1, 2) }),
+		},
 		tampering{phrase.New("  a line changed"), "line-changed", segment, replace(" entries ", " entries 1")},
-		tampering{phrase.New("  its end cut off"), "end-truncated", segment, byLine(func(l [][]byte) [][]byte { return l[:len(l)/2] })},
+		tampering{
+			phrase.New("  its end cut off"),
+			"end-truncated",
+			segment,
+			byLine(func(l [][]byte) [][]byte { return l[:len(l)/2] }),
+		},
 	)
 }
 

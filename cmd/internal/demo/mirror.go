@@ -48,7 +48,12 @@ func (s *story) mirrored(ctx context.Context) error {
 	if err := judge(phrase.New("%s %s → mirror", from.short, from.title), expect{"valid", ""}); err != nil {
 		return err
 	}
-	event := statuslog.Event{Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(p.handle), Status: statuslog.StatusRevoked, Effective: now()}
+	event := statuslog.Event{
+		Kind:      statuslog.KindCredential,
+		Subject:   statuslog.HandleSubject(p.handle),
+		Status:    statuslog.StatusRevoked,
+		Effective: now(),
+	}
 	if err := s.push(ctx, from, event); err != nil {
 		return err
 	}

@@ -12,14 +12,22 @@ import (
 
 // A Line is one step of the story. With --json, it is printed as one object with all fields present.
 type Line struct {
-	Step           phrase.Text `json:"step"`           // English in JSON
-	From           string      `json:"from"`           // code of the issuing province
-	At             string      `json:"at"`             // code of the province where the step ran
-	Verdict        string      `json:"verdict"`        // valid, invalid, indeterminate or not-read, or a query's result; else empty
-	Reason         string      `json:"reason"`         // code of the first reason
-	Expected       string      `json:"expected"`       // verdict
-	ExpectedReason string      `json:"expectedReason"` // empty accepts any reason
-	MS             float64     `json:"ms"`             // duration; for a status change, measured from its acknowledgement
+	// English in JSON
+	Step phrase.Text `json:"step"`
+	// code of the issuing province
+	From string `json:"from"`
+	// code of the province where the step ran
+	At string `json:"at"`
+	// valid, invalid, indeterminate or not-read, or a query's result; else empty
+	Verdict string `json:"verdict"`
+	// code of the first reason
+	Reason string `json:"reason"`
+	// verdict
+	Expected string `json:"expected"`
+	// empty accepts any reason
+	ExpectedReason string `json:"expectedReason"`
+	// duration; for a status change, measured from its acknowledgement
+	MS float64 `json:"ms"`
 }
 
 // expect is an expected verdict with an optional reason.
@@ -64,7 +72,13 @@ func (r *report) heading(text string) {
 
 func (r *report) columnHeadings() {
 	if r.form == Table {
-		r.out.Printf("%s %s %s %s\n", pad(r.out.Text("step"), stepWidth+3), pad(r.out.Text("verdict"), verdictWidth), pad(r.out.Text("reason"), reasonWidth), r.out.Pick("    毫秒", "      ms"))
+		r.out.Printf(
+			"%s %s %s %s\n",
+			pad(r.out.Text("step"), stepWidth+3),
+			pad(r.out.Text("verdict"), verdictWidth),
+			pad(r.out.Text("reason"), reasonWidth),
+			r.out.Pick("    毫秒", "      ms"),
+		)
 		r.out.Printf("%s\n", strings.Repeat("─", 80))
 	}
 }
@@ -93,7 +107,8 @@ func (r *report) add(l Line) {
 	if reason == altered { // the only reason that is no code
 		reason = r.out.Text(reason)
 	}
-	r.out.Printf("%s %s  %s %s %8.1f\n", mark, pad(step, stepWidth), pad(r.out.Text(l.Verdict), verdictWidth), pad(reason, reasonWidth), l.MS)
+	r.out.Printf("%s %s  %s %s %8.1f\n",
+		mark, pad(step, stepWidth), pad(r.out.Text(l.Verdict), verdictWidth), pad(reason, reasonWidth), l.MS)
 	if l.wrong() {
 		r.out.Printf("  expected %s %s\n", phrase.Word(l.Expected), l.ExpectedReason)
 	}
@@ -141,8 +156,14 @@ func pad(s string, width int) string {
 
 // columns returns the terminal width of a character. It covers the wide blocks of Unicode TR11 that occur here.
 func columns(c rune) int {
-	if c >= 0x1100 && (c <= 0x115f || (c >= 0x2e80 && c <= 0xa4cf) || (c >= 0xac00 && c <= 0xd7a3) ||
-		(c >= 0xf900 && c <= 0xfaff) || (c >= 0xfe30 && c <= 0xfe6f) || (c >= 0xff00 && c <= 0xff60) || (c >= 0xffe0 && c <= 0xffe6) || (c >= 0x20000 && c <= 0x3fffd)) {
+	if c >= 0x1100 && (c <= 0x115f ||
+		(c >= 0x2e80 && c <= 0xa4cf) ||
+		(c >= 0xac00 && c <= 0xd7a3) ||
+		(c >= 0xf900 && c <= 0xfaff) ||
+		(c >= 0xfe30 && c <= 0xfe6f) ||
+		(c >= 0xff00 && c <= 0xff60) ||
+		(c >= 0xffe0 && c <= 0xffe6) ||
+		(c >= 0x20000 && c <= 0x3fffd)) {
 		return 2
 	}
 	return 1

@@ -58,8 +58,16 @@ func (m *member) seal(l licence, serial int) (ofdbuild.Files, error) {
 		return nil, err
 	}
 	metadata := slices.Concat(
-		[]string{"ZZBS", number.Text(), "证照名称", l.title, "持证主体", holder, "持证主体代码", holderNumber}, l.fields,
-		[]string{"证照颁发机构", by.Request.Name, "证照颁发日期", now().Std().In(trust.China).Format("20060102"), "证照有效期截止日期", "20991231"},
+		[]string{"ZZBS", number.Text(), "证照名称", l.title, "持证主体", holder, "持证主体代码", holderNumber},
+		l.fields,
+		[]string{
+			"证照颁发机构",
+			by.Request.Name,
+			"证照颁发日期",
+			now().Std().In(trust.China).Format("20060102"),
+			"证照有效期截止日期",
+			"20991231",
+		},
 	)
 	return specimen.Document(metadata...).Seal(seal, signer, by.certificate, now(), specimen.Stamp)
 }

@@ -15,7 +15,11 @@ import (
 // SelfTest checks this build on this processor. It compares SM2, SM3 and SM4 with known answers, and then plays the first chapters of the
 // demo with one node per province. The nodes run in this process, because an emulated program cannot start a copy of itself.
 func SelfTest(ctx context.Context, out i18n.Printer) (err error) {
-	for name, right := range map[string]bool{"SM2": knownanswers.SM2(), "SM3": knownanswers.SM3(), "SM4": knownanswers.SM4()} {
+	for name, right := range map[string]bool{
+		"SM2": knownanswers.SM2(),
+		"SM3": knownanswers.SM3(),
+		"SM4": knownanswers.SM4(),
+	} {
 		if !right {
 			return fmt.Errorf("%s gives a wrong result on this processor; do not run a node here", name)
 		}
@@ -32,7 +36,13 @@ func SelfTest(ctx context.Context, out i18n.Printer) (err error) {
 	for _, n := range s.Nodes() {
 		n.Logger = slog.New(slog.DiscardHandler)
 	}
-	for _, chapter := range []func(context.Context) error{s.found, s.judgedEverywhere, s.documents, s.rejected, s.revoked} {
+	for _, chapter := range []func(context.Context) error{
+		s.found,
+		s.judgedEverywhere,
+		s.documents,
+		s.rejected,
+		s.revoked,
+	} {
 		if err := chapter(ctx); err != nil {
 			return err
 		}

@@ -68,7 +68,11 @@ func (w *world) createVisit() (err error) {
 	if v.hall, err = identifier.MakeUSCC("12", string(v.away.Code), "00000009"); err != nil {
 		return err
 	}
-	v.clerk, err = w.newAccount(v.away, access.Principal{Name: "hall", Role: access.RoleRequester, Office: string(v.hall)})
+	v.clerk, err = w.newAccount(v.away, access.Principal{
+		Name:   "hall",
+		Role:   access.RoleRequester,
+		Office: string(v.hall),
+	})
 	if err != nil {
 		return err
 	}
@@ -141,7 +145,16 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 		{licence{v.police, typeIdentity, "居民身份证", nil}, new(string), ""},
 		{licence{v.home.sealer, typeTitle, v.home.kind, []string{"坐落", "示例市示例路1号"}}, &v.revoked, ""},
 		{licence{v.home.sealer, typeTitle, v.home.kind, []string{"坐落", "示例市示例路2号"}}, &v.kept, "licence.ofd"},
-		{licence{v.police, typeDriving, drivingTitle, []string{"住址", "示例市示例路2号", "初次领证日期", "20150618", vehicleClass, "C1"}}, &v.driving, drivingFile},
+		{
+			licence{
+				v.police,
+				typeDriving,
+				drivingTitle,
+				[]string{"住址", "示例市示例路2号", "初次领证日期", "20150618", vehicleClass, "C1"},
+			},
+			&v.driving,
+			drivingFile,
+		},
 	} {
 		files, err := v.home.seal(l.licence, i+1)
 		if err != nil {
@@ -165,13 +178,18 @@ func (s *story) fillStore(ctx context.Context) (err error) {
 
 // awaitSubjectKey waits until a sealed file of m is valid at every node. A node fetches the subject key after it accepts the trust list.
 func (s *story) awaitSubjectKey(ctx context.Context, m *member, file string) error {
-	return s.Await(ctx, "to receive the subject key of "+string(m.Code), spreadWithin, func(n *localnet.Node, ctx context.Context) error {
-		judged, err := n.Client.Verify(ctx, verdict.Request{Credential: file})
-		if err == nil && judged.Result != verdict.Valid {
-			err = fmt.Errorf("the file is %s", judged.Result)
-		}
-		return err
-	})
+	return s.Await(
+		ctx,
+		"to receive the subject key of "+string(m.Code),
+		spreadWithin,
+		func(n *localnet.Node, ctx context.Context) error {
+			judged, err := n.Client.Verify(ctx, verdict.Request{Credential: file})
+			if err == nil && judged.Result != verdict.Valid {
+				err = fmt.Errorf("the file is %s", judged.Result)
+			}
+			return err
+		},
+	)
 }
 
 // equipCopyMaker puts a seal and the certificates into the directory of a's copy maker.

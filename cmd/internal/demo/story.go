@@ -68,14 +68,28 @@ func (s *story) judge(ctx context.Context, step phrase.Text, p issued, at *membe
 }
 
 // verify is like judge, but takes a complete request.
-func (s *story) verify(ctx context.Context, step phrase.Text, from *member, q verdict.Request, at *member, expected expect) error {
+func (s *story) verify(
+	ctx context.Context,
+	step phrase.Text,
+	from *member,
+	q verdict.Request,
+	at *member,
+	expected expect,
+) error {
 	counter := at.counter(ctx)
 	start := time.Now()
 	v, err := counter.Verify(ctx, q)
 	if err != nil {
 		return fmt.Errorf("judging at %s: %w", at.Code, err)
 	}
-	line := Line{Step: step, From: string(from.Code), At: string(at.Code), Expected: expected.verdict, ExpectedReason: expected.reason, MS: ms(time.Since(start))}
+	line := Line{
+		Step:           step,
+		From:           string(from.Code),
+		At:             string(at.Code),
+		Expected:       expected.verdict,
+		ExpectedReason: expected.reason,
+		MS:             ms(time.Since(start)),
+	}
 	line.setVerdict(v)
 	s.add(line)
 	return nil
@@ -154,13 +168,20 @@ func prolong(text string, expiry trust.Time) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("forging a code: %w", err)
 	}
-	inCBOR := func(t trust.Time) []byte { return binary.BigEndian.AppendUint32([]byte{0x1a}, uint32(t)) } // RFC 8949, 3.1
+	// RFC 8949, 3.1
+	inCBOR := func(t trust.Time) []byte { return binary.BigEndian.AppendUint32([]byte{0x1a}, uint32(t)) }
 	return qrcode.Pack(prefix, bytes.Replace(signed, inCBOR(expiry), inCBOR(expiry.Add(year)), 1)), nil
 }
 
 // change pushes a status change and waits for the expected verdict in every other province. Delays are measured from the
 // acknowledgement.
-func (s *story) change(ctx context.Context, step phrase.Text, p issued, status statuslog.Status, expected expect) error {
+func (s *story) change(
+	ctx context.Context,
+	step phrase.Text,
+	p issued,
+	status statuslog.Status,
+	expected expect,
+) error {
 	event := statuslog.Event{
 		Kind:      statuslog.KindCredential,
 		Subject:   statuslog.HandleSubject(p.handle),
@@ -221,13 +242,18 @@ func (s *story) poll(ctx context.Context, p issued, counter *client.Client, line
 
 // push sends one event and retries while the province has no leader.
 func (s *story) push(ctx context.Context, m *member, event statuslog.Event) error {
-	return s.retry(ctx, "the cluster of "+string(m.Code)+" to accept a status batch", spreadWithin, func(ctx context.Context) error {
-		err := m.send(ctx, event)
-		if _, refused := trust.AsRefusal(err); refused {
-			return localnet.Permanent(err)
-		}
-		return err
-	})
+	return s.retry(
+		ctx,
+		"the cluster of "+string(m.Code)+" to accept a status batch",
+		spreadWithin,
+		func(ctx context.Context) error {
+			err := m.send(ctx, event)
+			if _, refused := trust.AsRefusal(err); refused {
+				return localnet.Permanent(err)
+			}
+			return err
+		},
+	)
 }
 
 func (s *story) revoked(ctx context.Context) error {
@@ -254,13 +280,22 @@ func (s *story) revokeNew(ctx context.Context, m *member) error {
 			return err
 		}
 	}
-	return s.change(ctx, phrase.New("%s revokes", m.short), p, statuslog.StatusRevoked, expect{"invalid", "credential-revoked"})
+	return s.change(
+		ctx,
+		phrase.New("%s revokes", m.short),
+		p,
+		statuslog.StatusRevoked,
+		expect{"invalid", "credential-revoked"},
+	)
 }
 
 func (s *story) suspendedAndReinstated(ctx context.Context) error {
 	s.heading("Suspended and reinstated")
 	p := s.valid[s.members[1]]
-	err := s.change(ctx, phrase.New("%s suspends", p.from.short), p, statuslog.StatusSuspended, expect{"invalid", "credential-suspended"})
+	err := s.change(ctx, phrase.New("%s suspends", p.from.short), p, statuslog.StatusSuspended, expect{
+		"invalid",
+		"credential-suspended",
+	})
 	if err != nil {
 		return err
 	}
@@ -318,7 +353,11 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 		return err
 	}
 	published := time.Now()
-	s.add(Line{Step: phrase.New("%s withdraws %s", m.short, m.authority.ID), At: string(m.Code), MS: ms(published.Sub(start))})
+	s.add(Line{
+		Step: phrase.New("%s withdraws %s", m.short, m.authority.ID),
+		At:   string(m.Code),
+		MS:   ms(published.Sub(start)),
+	})
 	later, err := s.issue(m, authority.Claims{})
 	if err != nil {
 		return err
@@ -330,5 +369,11 @@ func (s *story) issuerWithdrawn(ctx context.Context) error {
 	line.Step = phrase.New("  issued after → %s", at.short)
 	line.MS = ms(time.Since(published))
 	s.delayed(line)
-	return s.judge(ctx, phrase.New("  issued before → %s", at.short), s.valid[m], at, expect{"valid", "signer-ended-later"})
+	return s.judge(
+		ctx,
+		phrase.New("  issued before → %s", at.short),
+		s.valid[m],
+		at,
+		expect{"valid", "signer-ended-later"},
+	)
 }

@@ -22,7 +22,9 @@ func (s *story) used(ctx context.Context) error {
 	verdicts := map[string]string{} // by province
 	start := time.Now()
 	err := s.retry(ctx, "the records of use at "+string(m.Code), recordsWithin, func(ctx context.Context) error {
-		uses, err := m.counter(ctx).Uses(m.authority.signing(ctx), m.authority.token, api.UsesRequest{Handle: hex.EncodeToString(p.handle)})
+		uses, err := m.counter(ctx).Uses(m.authority.signing(ctx), m.authority.token, api.UsesRequest{
+			Handle: hex.EncodeToString(p.handle),
+		})
 		for _, u := range uses.Uses {
 			verdicts[string(u.Province)] = string(u.Result)
 		}

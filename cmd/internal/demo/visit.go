@@ -54,7 +54,13 @@ func (s *story) visited(ctx context.Context) error {
 	t.ask(ctx, phrase.New("code used again"), q, expect{"not-allowed", "code-used"})
 	for _, format := range formats {
 		t.do(func() error {
-			return s.judge(ctx, phrase.New("archived %s → Zhejiang", format), archive[format], s.members[1], expect{"valid", "annotated-copy"})
+			return s.judge(
+				ctx,
+				phrase.New("archived %s → Zhejiang", format),
+				archive[format],
+				s.members[1],
+				expect{"valid", "annotated-copy"},
+			)
 		})
 		t.do(func() error { return s.keepCopy(ctx, format) })
 	}
@@ -63,7 +69,10 @@ func (s *story) visited(ctx context.Context) error {
 	})
 	t.step(phrase.New("Guangdong revokes the title"), v.home, expect{}, func() (expect, error) {
 		a := v.home.sealer
-		events := api.Events{Authority: a.Request.Authority, Events: []api.Event{{Identifier: v.revoked, Status: "revoked"}}}
+		events := api.Events{
+			Authority: a.Request.Authority,
+			Events:    []api.Event{{Identifier: v.revoked, Status: "revoked"}},
+		}
 		_, err := v.home.counter(ctx).PushEvents(a.signing(ctx), a.token, events)
 		return expect{}, err
 	})
@@ -145,18 +154,23 @@ func (t *visitStory) consent(ctx context.Context) (code string) {
 	}
 	q.Consent.ID = begun.Consent.ID
 	t.do(func() error { return app{v}.Decide(ctx, q.Consent.ID, true) })
-	t.step(phrase.New("confirmed on the phone"), v.away, expect{query.ConsentGranted, ""}, func() (got expect, err error) {
-		err = t.retry(ctx, "the holder's code", spreadWithin, func(ctx context.Context) error {
-			a, err := v.away.counter(ctx).Query(v.clerk.signing(ctx), v.clerk.token, q)
-			got = resultOf(a)
-			if err != nil || a.Consent == nil || len(a.Consent.Grants) == 0 {
-				return cmp.Or(err, fmt.Errorf("the answer is %v", got))
-			}
-			code = a.Consent.Grants[0].HolderCode
-			return nil
-		})
-		return got, err
-	})
+	t.step(
+		phrase.New("confirmed on the phone"),
+		v.away,
+		expect{query.ConsentGranted, ""},
+		func() (got expect, err error) {
+			err = t.retry(ctx, "the holder's code", spreadWithin, func(ctx context.Context) error {
+				a, err := v.away.counter(ctx).Query(v.clerk.signing(ctx), v.clerk.token, q)
+				got = resultOf(a)
+				if err != nil || a.Consent == nil || len(a.Consent.Grants) == 0 {
+					return cmp.Or(err, fmt.Errorf("the answer is %v", got))
+				}
+				code = a.Consent.Grants[0].HolderCode
+				return nil
+			})
+			return got, err
+		},
+	)
 	return code
 }
 
@@ -168,7 +182,9 @@ func (t *visitStory) checkUses(ctx context.Context) error {
 		return err
 	}
 	for _, id := range t.asked {
-		if !slices.ContainsFunc(seen.Uses, func(u api.Use) bool { return u.Query == id && u.Requester == string(v.hall) }) {
+		if !slices.ContainsFunc(seen.Uses, func(u api.Use) bool {
+			return u.Query == id && u.Requester == string(v.hall)
+		}) {
 			return fmt.Errorf("no record of query %s", id)
 		}
 	}

@@ -60,13 +60,15 @@ type world struct {
 // A member is a province with its nodes and authorities.
 type member struct {
 	*founding.Province
-	cluster           *localnet.Cluster
-	own, users        vault // of the province's keys; of those of its authorities, staff and store
-	short, title      phrase.Text
-	kind, typeCode    string // of its credentials
-	authority         *issuer
-	operated          bool    // the cluster signs the authority's batches, so an officer can change a status in the console
-	sealer, sealMaker *issuer // only in 上海 and 广东
+	cluster        *localnet.Cluster
+	own, users     vault // of the province's keys; of those of its authorities, staff and store
+	short, title   phrase.Text
+	kind, typeCode string // of its credentials
+	authority      *issuer
+	// the cluster signs the authority's batches, so an officer can change a status in the console
+	operated bool
+	// only in 上海 and 广东
+	sealer, sealMaker *issuer
 }
 
 // An issuer is an authority that its province has granted.
@@ -90,7 +92,13 @@ func (w *world) create(ctx context.Context, dir, binary string, nodes int) (err 
 	}
 	for _, c := range cast {
 		cluster := &localnet.Cluster{Province: c.code, Dir: filepath.Join(dir, string(c.code))}
-		m := &member{cluster: cluster, short: phrase.Word(c.short), title: phrase.Word(c.title), kind: c.kind, typeCode: c.typeCode}
+		m := &member{
+			cluster:  cluster,
+			short:    phrase.Word(c.short),
+			title:    phrase.Word(c.title),
+			kind:     c.kind,
+			typeCode: c.typeCode,
+		}
 		w.members = append(w.members, m)
 		w.Clusters = append(w.Clusters, cluster)
 		if m.own, err = w.newVault(ctx, dir, string(c.code)); err != nil {
@@ -150,7 +158,10 @@ func (m *member) send(ctx context.Context, e statuslog.Event) error {
 	a := m.authority
 	if m.operated {
 		events := []api.Event{{Subject: &e.Subject, Status: e.Status.String(), Effective: &e.Effective}}
-		_, err := counter.PushEvents(a.signing(ctx), a.token, api.Events{Authority: a.Request.Authority, Events: events})
+		_, err := counter.PushEvents(a.signing(ctx), a.token, api.Events{
+			Authority: a.Request.Authority,
+			Events:    events,
+		})
 		return err
 	}
 	_, err := a.Push([]statuslog.Event{e}, now(), func(signed []byte) error {

@@ -16,7 +16,8 @@ func (g *Group) advise() {
 	}
 	for _, r := range g.Reasons {
 		text := g.correction(r.Finding)
-		if text.Format != "" && !slices.ContainsFunc(g.Correct, func(t phrase.Text) bool { return t.Format == text.Format }) {
+		if text.Format != "" &&
+			!slices.ContainsFunc(g.Correct, func(t phrase.Text) bool { return t.Format == text.Format }) {
 			g.Correct = append(g.Correct, text)
 		}
 	}
@@ -26,26 +27,39 @@ func (g *Group) advise() {
 func (g *Group) correction(f verdict.Finding) phrase.Text {
 	switch f {
 	case verdict.IssuerNotEnrolled, verdict.IssuerImpersonated, verdict.IssuerRuledOut:
-		return phrase.New("if the authority confirms the sample, list its signer and the CAs above it; `hutong province anchor discover` finds them")
+		return phrase.New(
+			"if the authority confirms the sample, list its signer and the CAs above it; `hutong province anchor discover` finds them",
+		)
 	case verdict.AnchorRefused:
 		return phrase.New("correct the anchor that nodes would reject")
 	case verdict.AnchorNotYetGranted:
-		return phrase.New("the grant must start no later than %s; correct it with `hutong province anchor change --since`", g.earliest.Std().In(trust.China).Format(time.DateOnly))
+		return phrase.New(
+			"the grant must start no later than %s; correct it with `hutong province anchor change --since`",
+			g.earliest.Std().In(trust.China).Format(time.DateOnly),
+		)
 	case verdict.AnchorSuspended, verdict.AnchorWithdrawn, verdict.KeyCompromised:
 		return phrase.New("check the date from which the anchor is suspended, withdrawn or compromised")
 	case verdict.KeyCompromisedUnproven:
 		return phrase.New("only a node can tell whether the status log proves an earlier issue")
 	case verdict.TypeNotGranted:
 		if len(g.kinds) == 0 {
-			return phrase.New("the samples state an identifier but no type, which no list can grant; the authority must add the type code to its files")
+			return phrase.New(
+				"the samples state an identifier but no type, which no list can grant; the authority must add the type code to its files",
+			)
 		}
-		return phrase.New("if the authority may issue them, add the types %.40q with `hutong province anchor change --add-type`", g.kinds)
+		return phrase.New(
+			"if the authority may issue them, add the types %.40q with `hutong province anchor change --add-type`",
+			g.kinds,
+		)
 	case verdict.FormatNotGranted:
-		return phrase.New("if the authority may use them, add the formats %q with `hutong province anchor change`", g.formats)
+		return phrase.New("if the authority may use them, add the formats %q with `hutong province anchor change`",
+			g.formats)
 	case verdict.RoleNotGranted, verdict.AuthorityMismatch, verdict.IssuersDisagree:
 		return phrase.New("check the role and the authority under which the signer is listed")
 	case verdict.CertificateRevoked, verdict.SealMakerRevoked, verdict.OtherSignatureRevoked:
-		return phrase.New("the national list revokes a CA that the samples rely on; the owners need new certificates, and the licences must be reissued")
+		return phrase.New(
+			"the national list revokes a CA that the samples rely on; the owners need new certificates, and the licences must be reissued",
+		)
 	case verdict.SealUndecided, verdict.SealMakerLapse:
 		return phrase.New("check that the seal's maker is listed, from before the sealing")
 	case verdict.OtherSignatureOpen, verdict.LaterSignature:

@@ -39,7 +39,8 @@ type Config struct {
 func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 	entry, ok := cfg.National.Province(cfg.Draft.Province)
 	if !ok {
-		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d", cfg.Draft.Province, cfg.National.Sequence)
+		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in national list %d",
+			cfg.Draft.Province, cfg.National.Sequence)
 	}
 	files, err := findFiles(paths)
 	if err != nil {
@@ -47,7 +48,8 @@ func Run(ctx context.Context, cfg Config, paths []string) (*Report, error) {
 	}
 	draft := suppose(cfg.National, cfg.Draft, cfg.Now)
 	var inForce *supposition
-	if cfg.InForce != nil && cfg.InForce.CheckKeys(entry) == nil { // as on a node, a list counts only while its signers are listed
+	// as on a node, a list counts only while its signers are listed
+	if cfg.InForce != nil && cfg.InForce.CheckKeys(entry) == nil {
 		inForce = suppose(cfg.National, cfg.InForce, cfg.Now)
 	}
 
@@ -82,7 +84,12 @@ type sample struct {
 	before, after finding
 }
 
-func try(ctx context.Context, read func(string) (string, error), file string, inForce, draft *supposition) (sample, error) {
+func try(
+	ctx context.Context,
+	read func(string) (string, error),
+	file string,
+	inForce, draft *supposition,
+) (sample, error) {
 	if err := ctx.Err(); err != nil {
 		return sample{}, err
 	}

@@ -103,7 +103,11 @@ func (w *world) want(r *dryrun.Report, groups ...string) {
 		for _, reason := range g.Reasons {
 			findings = append(findings, reason.Finding)
 		}
-		got = append(got, fmt.Sprintf("%s %s %v %s %d %s", g.Change, g.After, findings, g.Anchor, g.Count, filepath.ToSlash(g.Example[len(w.dir)+1:])))
+		got = append(
+			got,
+			fmt.Sprintf("%s %s %v %s %d %s",
+				g.Change, g.After, findings, g.Anchor, g.Count, filepath.ToSlash(g.Example[len(w.dir)+1:])),
+		)
 	}
 	if !slices.Equal(got, groups) {
 		w.t.Errorf("the groups are\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(groups, "\n"))
@@ -138,15 +142,19 @@ func TestWorstFirst(t *testing.T) {
 		"still-passes passes [] trade 1 trade/1.txt",
 		"not-judged other-province []  1 zhejiang.txt",
 		"not-judged unread [not-a-qr-payload]  1 notes.md")
-	if !r.Harms() || !slices.Equal(r.Untried, []string{"untried"}) || !strings.Contains(fmt.Sprint(r.Groups[0].Correct), licence) {
+	if !r.Harms() ||
+		!slices.Equal(r.Untried, []string{"untried"}) ||
+		!strings.Contains(fmt.Sprint(r.Groups[0].Correct), licence) {
 		t.Errorf("Run() = %+v, want harm, one untried anchor, and the type to add", r)
 	}
 }
 
 func TestWithoutAListInForce(t *testing.T) {
 	for name, inForce := range map[string]func(*world) *list.Document{
-		"none":     func(*world) *list.Document { return nil },
-		"unsigned": func(w *world) *list.Document { return trusttest.Must(list.Read(trusttest.Must(w.inForce.List.Sign()))) },
+		"none": func(*world) *list.Document { return nil },
+		"unsigned": func(w *world) *list.Document {
+			return trusttest.Must(list.Read(trusttest.Must(w.inForce.List.Sign())))
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
@@ -155,7 +163,10 @@ func TestWithoutAListInForce(t *testing.T) {
 			w.want(r,
 				"starts-passing passes [trust-list-unavailable] police 1 police/1.txt",
 				"still-not-passing indeterminate [anchor-not-yet-granted] trade 1 trade/1.txt")
-			if r.InForce != nil || r.Harms() || len(r.Untried) > 0 || !strings.Contains(fmt.Sprint(r.Groups[1].Correct), "2025-12-31") {
+			if r.InForce != nil ||
+				r.Harms() ||
+				len(r.Untried) > 0 ||
+				!strings.Contains(fmt.Sprint(r.Groups[1].Correct), "2025-12-31") {
 				t.Errorf("Run() = %+v, want no list in force, no harm, the CA tried, and the date to correct", r)
 			}
 		})
@@ -165,7 +176,10 @@ func TestWithoutAListInForce(t *testing.T) {
 func TestRejectedAnchor(t *testing.T) {
 	w := newWorld(t)
 	r := w.try(func(l *list.List) {
-		l.Anchors = append(l.Anchors, w.anchor("stray", list.RoleSealMaker, ofdtest.NewAuthority(t, "").Maker.Certificate))
+		l.Anchors = append(
+			l.Anchors,
+			w.anchor("stray", list.RoleSealMaker, ofdtest.NewAuthority(t, "").Maker.Certificate),
+		)
 	})
 	if len(r.Rejected) != 1 || r.Rejected[0].Code != trust.NotChained || !r.Harms() || len(r.Untried) > 0 {
 		t.Errorf("Run() = %+v, want one rejected anchor", r)
@@ -177,26 +191,42 @@ func TestSealedLicence(t *testing.T) {
 	ca := ofdtest.Holder{Certificate: w.home.CA.Certificate, Key: w.home.CA.Key}
 	authority := trusttest.AuthorityCode("310000", 77)
 	issue := func(name string, usage ...string) ofdtest.Holder {
-		return ca.Issue(t, certs.Template{CommonName: name, NotBefore: ofdtest.Now - 9000, NotAfter: ofdtest.End, ExtendedKeyUsage: usage})
+		return ca.Issue(t, certs.Template{
+			CommonName:       name,
+			NotBefore:        ofdtest.Now - 9000,
+			NotAfter:         ofdtest.End,
+			ExtendedKeyUsage: usage,
+		})
 	}
 	signer := issue("signer")
 	maker := issue("maker")
 	stamper := issue("stamper", certs.TimeStamping)
 	at := ofdtest.Now - 3600
-	seal := ofdtest.Seal{Version: 4, Created: at, From: at, Until: ofdtest.End, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}}
+	seal := ofdtest.Seal{
+		Version: 4,
+		Created: at,
+		From:    at,
+		Until:   ofdtest.End,
+		Maker:   maker,
+		Signers: [][]byte{signer.Certificate.Raw},
+	}
 	id := trusttest.Must(identifier.NewLicence(licence, authority, number, 1)).Text()
-	w.sample("licence.ofd", string(ofdtest.Document("ZZBS", id, "持证主体", holder).Sign(t, ofdtest.Signing{Value: ofdtest.Value{
-		Form:   ofdtest.V4,
-		Signer: signer,
-		Seal:   seal.Make(t),
-		Time:   at,
-		Stamp:  &ofdtest.Stamp{By: stamper, Time: at},
-	}}).Zip(t)))
+	w.sample(
+		"licence.ofd",
+		string(ofdtest.Document("ZZBS", id, "持证主体", holder).Sign(t, ofdtest.Signing{Value: ofdtest.Value{
+			Form:   ofdtest.V4,
+			Signer: signer,
+			Seal:   seal.Make(t),
+			Time:   at,
+			Stamp:  &ofdtest.Stamp{By: stamper, Time: at},
+		}}).Zip(t)),
+	)
 	issuer := w.anchor("signer", list.RoleIssuer, signer.Certificate)
 	issuer.CredentialTypes = []string{licence}
 	issuer.Formats = []string{ofd.Format}
 	helpers := []list.Anchor{
-		w.anchor("maker", list.RoleSealMaker, maker.Certificate), w.anchor("stamper", list.RoleTimeStamp, stamper.Certificate),
+		w.anchor("maker", list.RoleSealMaker, maker.Certificate),
+		w.anchor("stamper", list.RoleTimeStamp, stamper.Certificate),
 		w.anchor("other-maker", list.RoleSealMaker, issue("other").Certificate),
 	}
 	unchanged := []string{"still-passes passes [] police 1 police/1.txt", "still-passes passes [] trade 1 trade/1.txt"}
@@ -205,7 +235,12 @@ func TestSealedLicence(t *testing.T) {
 		l.Anchors = append(l.Anchors, issuer)
 		l.SubjectKeyDigest = trust.Digest{}
 	})
-	w.want(r, append([]string{"still-not-passing indeterminate [seal-undecided subject-key-missing] signer 1 licence.ofd"}, unchanged...)...)
+	w.want(
+		r,
+		append([]string{
+			"still-not-passing indeterminate [seal-undecided subject-key-missing] signer 1 licence.ofd",
+		}, unchanged...)...,
+	)
 	text := string(trusttest.Must(strictjson.Marshal(r)))
 
 	r = w.try(func(l *list.List) {
@@ -227,7 +262,9 @@ func TestSealedLicence(t *testing.T) {
 func TestSealedPDF(t *testing.T) {
 	w := newWorld(t)
 	police := w.home.Authorities[0]
-	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}, Time: w.Now()}}).Data
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{
+		Value: ofdtest.Value{Signer: ofdtest.Holder{Certificate: police.Certificate, Key: police.Key}, Time: w.Now()},
+	}).Data
 	w.sample("issued.pdf", string(file))
 	w.sample("saved.pdf", string(pdftest.Rewrite(file)))
 	w.want(w.try(func(l *list.List) { find(l, "police").Formats = []string{"HT1", "PDF"} }),

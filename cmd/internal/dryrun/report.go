@@ -105,7 +105,13 @@ func (r *Report) Harms() bool {
 
 // report takes a nil inForce if no list counts.
 func report(cfg Config, inForce, draft *supposition, samples []sample) *Report {
-	r := &Report{DryRun: true, Province: cfg.Draft.Province, Draft: cfg.Draft.Number, Samples: len(samples), Groups: groups(samples)}
+	r := &Report{
+		DryRun:   true,
+		Province: cfg.Draft.Province,
+		Draft:    cfg.Draft.Number,
+		Samples:  len(samples),
+		Groups:   groups(samples),
+	}
 	r.National = NationalName{cfg.National.Sequence, cfg.National.Issued}
 	var before, after []finding
 	for _, s := range samples {

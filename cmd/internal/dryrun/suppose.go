@@ -83,7 +83,10 @@ type finding struct {
 var withoutList = finding{outcome: Indeterminate, reasons: []verdict.Reason{verdict.TrustListUnavailable.Reason()}}
 
 func unread(err error) finding {
-	return finding{outcome: Unread, reasons: []verdict.Reason{verdict.Unreadable(nil, err, verdict.Input{}).Reasons[0].Finding.Reason()}}
+	return finding{
+		outcome: Unread,
+		reasons: []verdict.Reason{verdict.Unreadable(nil, err, verdict.Input{}).Reasons[0].Finding.Reason()},
+	}
 }
 
 // judge parses the sample anew for each list, so that it spends one budget, as on a node.
@@ -206,6 +209,7 @@ func (s *supposition) exercise(used map[string]bool, findings []finding) {
 		}
 	}
 	for _, a := range s.list.Anchors {
-		used[a.ID] = used[a.ID] || (above[a.Certificate.Digest()] && len(a.Subjects) == 0) // a CA with subjects needs a sample of its own
+		// a CA with subjects needs a sample of its own
+		used[a.ID] = used[a.ID] || (above[a.Certificate.Digest()] && len(a.Subjects) == 0)
 	}
 }

@@ -14,11 +14,43 @@ import (
 // deterministic lists external packages whose results depend only on their inputs, in every build and on every machine.
 // Modules are pinned, and the standard packages were reviewed. forbidden lists exceptions.
 var deterministic = []string{
-	"bytes", "cmp", "encoding", "encoding/base64", "encoding/binary", "encoding/hex", "errors", "fmt", "hash", "io", "maps", "math/big", "math/bits", "reflect",
-	"slices", "sort", "strconv", "strings", "sync", "sync/atomic", "time", "unicode/utf16", "unicode/utf8",
-	"crypto", "crypto/ecdsa", "crypto/elliptic", "crypto/rsa", "crypto/sha256", "crypto/sha512", // mathematics, within the bounds of trust/crypto/certs
-	"github.com/emmansun/gmsm/sm2", "github.com/emmansun/gmsm/sm3", "github.com/fxamacker/cbor/v2", "github.com/transparency-dev/merkle/compact",
-	"golang.org/x/crypto/cryptobyte", "golang.org/x/crypto/cryptobyte/asn1", "golang.org/x/text/encoding", "golang.org/x/text/encoding/simplifiedchinese",
+	"bytes",
+	"cmp",
+	"encoding",
+	"encoding/base64",
+	"encoding/binary",
+	"encoding/hex",
+	"errors",
+	"fmt",
+	"hash",
+	"io",
+	"maps",
+	"math/big",
+	"math/bits",
+	"reflect",
+	"slices",
+	"sort",
+	"strconv",
+	"strings",
+	"sync",
+	"sync/atomic",
+	"time",
+	"unicode/utf16",
+	"unicode/utf8",
+	"crypto",
+	"crypto/ecdsa",
+	"crypto/elliptic",
+	"crypto/rsa",
+	"crypto/sha256",
+	"crypto/sha512", // mathematics, within the bounds of trust/crypto/certs
+	"github.com/emmansun/gmsm/sm2",
+	"github.com/emmansun/gmsm/sm3",
+	"github.com/fxamacker/cbor/v2",
+	"github.com/transparency-dev/merkle/compact",
+	"golang.org/x/crypto/cryptobyte",
+	"golang.org/x/crypto/cryptobyte/asn1",
+	"golang.org/x/text/encoding",
+	"golang.org/x/text/encoding/simplifiedchinese",
 }
 
 const (
@@ -123,7 +155,14 @@ var harmless = map[string]string{
 // upgrade, and a different result would split the cluster.
 func TestApplyRestsOnStateAndCommand(t *testing.T) {
 	t.Chdir(repository)
-	r := loadReach(t, "./consensus/state", "consensus/storage/store", "consensus/storage/cryptfs", "trust/crypto/sm4/atrest") // the database and its files
+	// the database and its files
+	r := loadReach(
+		t,
+		"./consensus/state",
+		"consensus/storage/store",
+		"consensus/storage/cryptfs",
+		"trust/crypto/sm4/atrest",
+	)
 	r.start(t, "consensus/state.Load")
 	r.start(t, "(*consensus/state.Machine).Apply")
 	sorted := map[ast.Node]bool{} // what slices.Sorted is called with
@@ -163,7 +202,13 @@ func TestApplyRestsOnStateAndCommand(t *testing.T) {
 			}
 		}
 	})
-	for _, name := range []string{"trust/registry/national.checkText", "trust/encoding/characters.ValidHTTPS", "trust/encoding/strictjson.Unmarshal", "trust/crypto/certs.readTime", "(*consensus/state.Machine).acceptUpdate"} {
+	for _, name := range []string{
+		"trust/registry/national.checkText",
+		"trust/encoding/characters.ValidHTTPS",
+		"trust/encoding/strictjson.Unmarshal",
+		"trust/crypto/certs.readTime",
+		"(*consensus/state.Machine).acceptUpdate",
+	} {
 		found := false
 		for o := range r.from {
 			found = found || short(o) == name
@@ -194,7 +239,9 @@ func why(name, path string) string {
 	if why := forbidden[path]; why != "" {
 		return why
 	}
-	if slices.Contains(deterministic, path) || strings.HasPrefix(name, "(encoding/asn1.") || name == "encoding/asn1.NullBytes" {
+	if slices.Contains(deterministic, path) ||
+		strings.HasPrefix(name, "(encoding/asn1.") ||
+		name == "encoding/asn1.NullBytes" {
 		return ""
 	}
 	return "not reviewed; check that it behaves the same in every build and add its package to `deterministic`"

@@ -109,7 +109,8 @@ func checkJourney(t *testing.T, program *reach, section string) {
 // declared returns the function or method with this name in file, or nil.
 func (r *reach) declared(file, name string) types.Object {
 	for o := range r.bodies {
-		if strings.HasSuffix(r.files.Position(o.Pos()).Filename, file) && strings.HasSuffix(strings.ReplaceAll(short(o), ")", ""), "."+name) {
+		if strings.HasSuffix(r.files.Position(o.Pos()).Filename, file) &&
+			strings.HasSuffix(strings.ReplaceAll(short(o), ")", ""), "."+name) {
 			return o
 		}
 	}

@@ -111,7 +111,10 @@ func readSections(t *testing.T, path string) (sections []string) {
 
 func translationFaults(en, zh string) (faults []string) {
 	if !strings.Contains(zh, stampOf(en)) {
-		faults = append(faults, "the English section changed; translate it, then run go test ./cmd/internal/lint -run TestChinesePages -stamp")
+		faults = append(
+			faults,
+			"the English section changed; translate it, then run go test ./cmd/internal/lint -run TestChinesePages -stamp",
+		)
 	}
 	if !hanCharacter.MatchString(zh) {
 		faults = append(faults, "has no Chinese text")

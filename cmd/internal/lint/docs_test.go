@@ -43,7 +43,8 @@ func TestPagesReferToWhatExists(t *testing.T) {
 			text, err = os.ReadFile(path)
 			pages[path] = string(text)
 			for _, m := range heading.FindAllStringSubmatch(pages[path], -1) {
-				exists[path+"#"+strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
+				exists[path+"#"+
+					strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
 			}
 		}
 		return err

@@ -35,7 +35,10 @@ var layers = map[string][]string{
 
 // nodeOrder lists the directories of node from top to bottom. "" stands for the files of node itself. Outside tests, a directory imports
 // only itself and those after it.
-var nodeOrder = []string{"testbed", "tools", "", "mirror", "coordinator", "records", "query", "publish", "issuing", "verify", "server", "config", "security", "base", "api"}
+var nodeOrder = []string{
+	"testbed", "tools", "", "mirror", "coordinator", "records", "query", "publish", "issuing", "verify",
+	"server", "config", "security", "base", "api",
+}
 
 // nodeRank returns the position in nodeOrder of a package below node, or -1.
 func nodeRank(dir string) int {
@@ -45,11 +48,28 @@ func nodeRank(dir string) int {
 
 // importers maps a restricted library to the directories that may import it, tests included.
 var importers = map[string][]string{
-	"github.com/emmansun/gmsm":            {"trust/crypto/sm3", "trust/crypto/sm4", "trust/crypto/sm2sig", "trust/crypto/certs", "node/security/keys/keyfile", "node/security/tlcp"},
+	"github.com/emmansun/gmsm": {
+		"trust/crypto/sm3",
+		"trust/crypto/sm4",
+		"trust/crypto/sm2sig",
+		"trust/crypto/certs",
+		"node/security/keys/keyfile",
+		"node/security/tlcp",
+	},
 	"github.com/hashicorp/raft":           {"consensus"},
 	"github.com/hashicorp/raft-autopilot": {"consensus"},
-	"github.com/cockroachdb/pebble":       {"consensus", "node/records", "node/tools/licencestore", "node/tools/connector", "node/testbed/nodetest"},
-	"github.com/jackc/pgx":                {"node/records/postgres", "node/tools/connector/source", "node/testbed/servers"},
+	"github.com/cockroachdb/pebble": {
+		"consensus",
+		"node/records",
+		"node/tools/licencestore",
+		"node/tools/connector",
+		"node/testbed/nodetest",
+	},
+	"github.com/jackc/pgx": {
+		"node/records/postgres",
+		"node/tools/connector/source",
+		"node/testbed/servers",
+	},
 	"github.com/go-sql-driver/mysql":      {"node/tools/connector/source", "node/testbed/servers"},
 	"go.etcd.io/bbolt":                    {"consensus"},
 	"github.com/klauspost/compress":       {"consensus", "node/testbed/nodetest", "trust/credential/ofd"},
@@ -137,7 +157,10 @@ func checkFile(t *testing.T, path string) error {
 			if !slices.Contains(allowed, target) {
 				t.Errorf("%s imports %s: %s may import %v", path, name, layer, allowed)
 			}
-			if layer == "node" && target == "node" && !strings.HasSuffix(path, "_test.go") && nodeRank(rest) < nodeRank(dir) {
+			if layer == "node" &&
+				target == "node" &&
+				!strings.HasSuffix(path, "_test.go") &&
+				nodeRank(rest) < nodeRank(dir) {
 				t.Errorf("%s imports %s, which stands above it; see docs/architecture.md", path, name)
 			}
 			continue
@@ -169,7 +192,9 @@ func checkLibrary(t *testing.T, path, dir, name string) {
 // TestWhatShips checks that the program imports no test helpers, benchmarks or unused transports. libp2p.New would add QUIC and WebRTC.
 func TestWhatShips(t *testing.T) {
 	t.Chdir(repository)
-	out, err := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./cmd/hutong").Output()
+	out, err := exec.Command(
+		"go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./cmd/hutong",
+	).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -178,7 +203,12 @@ func TestWhatShips(t *testing.T) {
 		t.Fatalf("go list -deps names %d packages: the test looks for the wrong thing", len(packages))
 	}
 	unwanted := []string{"github.com/quic-go/", "github.com/pion/", "go.uber.org/fx", "github.com/tjfoc/"}
-	for _, part := range []string{"cmd/hutong-bench", "node/testbed/sample", "node/testbed/model", "trust/trusttest/costly"} {
+	for _, part := range []string{
+		"cmd/hutong-bench",
+		"node/testbed/sample",
+		"node/testbed/model",
+		"trust/trusttest/costly",
+	} {
 		unwanted = append(unwanted, module+"/"+part)
 	}
 	for _, line := range packages {
@@ -188,7 +218,8 @@ func TestWhatShips(t *testing.T) {
 				t.Errorf("the program imports %s", name)
 			}
 		}
-		if slices.Contains(strings.Fields(imports), module+"/node/testbed/builder") && name != module+"/cmd/internal/demo" {
+		if slices.Contains(strings.Fields(imports), module+"/node/testbed/builder") &&
+			name != module+"/cmd/internal/demo" {
 			t.Errorf("%s imports the builder: only the demo may run the Go tool", name)
 		}
 		own := strings.HasPrefix(name, module+"/")

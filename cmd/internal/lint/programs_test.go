@@ -21,7 +21,9 @@ const (
 
 func TestFewHeavyPrograms(t *testing.T) {
 	t.Chdir(repository)
-	out, err := exec.Command("go", "list", "-tags=", "-test", "-f", `{{.ImportPath}} {{join .Deps " "}}`, "./...").Output()
+	out, err := exec.Command(
+		"go", "list", "-tags=", "-test", "-f", `{{.ImportPath}} {{join .Deps " "}}`, "./...",
+	).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,18 +33,27 @@ func TestFewHeavyPrograms(t *testing.T) {
 		name, isProgram := strings.CutSuffix(strings.TrimPrefix(paths[0], module+"/"), ".test")
 		switch {
 		case !isProgram:
-		case slices.Contains(paths, "github.com/cockroachdb/pebble/v2") || slices.Contains(paths, "github.com/libp2p/go-libp2p/p2p/net/swarm"):
+		case slices.Contains(paths, "github.com/cockroachdb/pebble/v2") ||
+			slices.Contains(paths, "github.com/libp2p/go-libp2p/p2p/net/swarm"):
 			heavy = append(heavy, name)
 		default:
 			light = append(light, name)
 		}
 	}
-	if !slices.Contains(heavy, "consensus") || !slices.Contains(heavy, "federation") || !slices.Contains(light, "trust/verdict") {
+	if !slices.Contains(heavy, "consensus") ||
+		!slices.Contains(heavy, "federation") ||
+		!slices.Contains(light, "trust/verdict") {
 		t.Fatalf("heavy programs %q, light programs %q: the test looks for the wrong thing", heavy, light)
 	}
 	if len(heavy) > maxHeavyPrograms || len(light) > maxLightPrograms {
-		t.Errorf("go test ./... links %d heavy and %d light programs, want at most %d and %d; see CONTRIBUTING.md. The heavy ones: %q",
-			len(heavy), len(light), maxHeavyPrograms, maxLightPrograms, heavy)
+		t.Errorf(
+			"go test ./... links %d heavy and %d light programs, want at most %d and %d; see CONTRIBUTING.md. The heavy ones: %q",
+			len(heavy),
+			len(light),
+			maxHeavyPrograms,
+			maxLightPrograms,
+			heavy,
+		)
 	}
 }
 

@@ -30,7 +30,10 @@ type reach struct {
 }
 
 // called lists the methods that fmt and the JSON and CBOR codecs call implicitly.
-var called = []string{"UnmarshalText", "MarshalText", "UnmarshalJSON", "MarshalJSON", "UnmarshalCBOR", "MarshalCBOR", "IsZero", "String", "Error"}
+var called = []string{
+	"UnmarshalText", "MarshalText", "UnmarshalJSON", "MarshalJSON", "UnmarshalCBOR", "MarshalCBOR", "IsZero",
+	"String", "Error",
+}
 
 // loadReach loads a package and its imports. It does not follow calls into other modules or into the packages in beyond.
 func loadReach(t *testing.T, root string, beyond ...string) *reach {
@@ -49,9 +52,15 @@ func loadReach(t *testing.T, root string, beyond ...string) *reach {
 		bodies:   map[types.Object]ast.Node{},
 		methods:  map[string][]*types.Func{},
 		from:     map[types.Object]types.Object{},
-		info:     &types.Info{Uses: map[*ast.Ident]types.Object{}, Defs: map[*ast.Ident]types.Object{}, Types: map[ast.Expr]types.TypeAndValue{}},
+		info: &types.Info{
+			Uses:  map[*ast.Ident]types.Object{},
+			Defs:  map[*ast.Ident]types.Object{},
+			Types: map[ast.Expr]types.TypeAndValue{},
+		},
 	}
-	compiled := importer.ForCompiler(r.files, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) })
+	compiled := importer.ForCompiler(r.files, "gc", func(path string) (io.ReadCloser, error) {
+		return os.Open(exports[path])
+	})
 	config := types.Config{Importer: importerFunc(func(path string) (*types.Package, error) {
 		if p := r.packages[path]; p != nil {
 			return p, nil

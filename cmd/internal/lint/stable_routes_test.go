@@ -60,7 +60,8 @@ func (r *release) routes() {
 			}
 		}
 		r.add("route %s requires the parameters %v", route, slices.Sorted(slices.Values(required)))
-		if op.Security == nil || slices.ContainsFunc(op.Security, func(way map[string]any) bool { return len(way) == 0 }) {
+		if op.Security == nil ||
+			slices.ContainsFunc(op.Security, func(way map[string]any) bool { return len(way) == 0 }) {
 			r.add("route %s works without a token", route)
 		}
 		for kind, c := range op.RequestBody.Content {
@@ -68,7 +69,8 @@ func (r *release) routes() {
 		}
 		for _, status := range []string{"200", "default"} {
 			for kind, c := range op.Responses[status].Content {
-				r.add("route %s responds %s with %s: %s", route, status, kind, r.schema(&d, "response", cmp.Or(c.Line, c.Schema)))
+				r.add("route %s responds %s with %s: %s",
+					route, status, kind, r.schema(&d, "response", cmp.Or(c.Line, c.Schema)))
 			}
 		}
 	}

@@ -72,7 +72,9 @@ func (r *release) declarations(dir string) map[string]declaration {
 	}
 	all := map[string]declaration{}
 	names, _ := fs.Glob(r.tree, dir+"/*.go") // the pattern is well-formed
-	for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+	for _, name := range slices.DeleteFunc(names, func(name string) bool {
+		return strings.HasSuffix(name, "_test.go")
+	}) {
 		text := string(r.read(name))
 		file := parsedFiles[text]
 		if file == nil {
@@ -166,7 +168,8 @@ func (r *release) codes() {
 		}
 		for n := range ast.Preorder(d.node) {
 			if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == "define" {
-				r.add("reason %s has the outcome %s", types.ExprString(call.Args[0]), outcomes[types.ExprString(call.Args[1])])
+				r.add("reason %s has the outcome %s",
+					types.ExprString(call.Args[0]), outcomes[types.ExprString(call.Args[1])])
 			}
 		}
 	}
@@ -244,7 +247,14 @@ func (r *release) formats() {
 		d := r.find(name)
 		r.encoding("format "+format, d, d.node.(*ast.TypeSpec).Name)
 	}
-	for _, name := range []string{"registry/national.", "registry/list.", "registry/head.", "status/statuslog.", "verdict/receipt.", "verdict/receipt.Batch"} {
+	for _, name := range []string{
+		"registry/national.",
+		"registry/list.",
+		"registry/head.",
+		"status/statuslog.",
+		"verdict/receipt.",
+		"verdict/receipt.Batch",
+	} {
 		r.add("payload type %s", types.ExprString(r.value("trust/"+name+"PayloadType")))
 	}
 }

@@ -20,8 +20,13 @@ const stableFile = "docs/reference/stable.txt"
 const openAPIFile = "node/server/httpapi/openapi.json"
 
 var stableRoutes = []string{
-	"POST /v1/verify", "POST /v1/verify/batch", "POST /v1/status-batches", "GET /v1/credentials/status", "POST /v1/credentials/status",
-	"GET /v1/national-list", "GET /v1/trust-lists/{province}",
+	"POST /v1/verify",
+	"POST /v1/verify/batch",
+	"POST /v1/status-batches",
+	"GET /v1/credentials/status",
+	"POST /v1/credentials/status",
+	"GET /v1/national-list",
+	"GET /v1/trust-lists/{province}",
 }
 
 // stableGo lists the declarations of node/api/client. The types that they name are stable too.
@@ -77,7 +82,16 @@ func broken(promised, facts []string) []string {
 // TestStable checks that the source keeps every promise of the release.
 func TestStable(t *testing.T) {
 	t.Chdir(repository)
-	facts := describe(t, os.DirFS("."), (*release).routes, (*release).goAPI, (*release).codes, (*release).formats, (*release).protocols, (*release).vectors)
+	facts := describe(
+		t,
+		os.DirFS("."),
+		(*release).routes,
+		(*release).goAPI,
+		(*release).codes,
+		(*release).formats,
+		(*release).protocols,
+		(*release).vectors,
+	)
 	text, err := os.ReadFile(stableFile)
 	if len(text) == 0 && !*update {
 		t.Fatalf("%s promises nothing: %v", stableFile, err)
@@ -122,29 +136,116 @@ func TestStableFindsBreaks(t *testing.T) {
 		edit   edited
 		breaks bool
 	}{
-		{"a route is gone", routes, edited{source, openAPIFile, "", `"/v1/verify/batch":`, `"/v1/verify/lines":`}, true},
+		{
+			"a route is gone",
+			routes,
+			edited{source, openAPIFile, "", `"/v1/verify/batch":`, `"/v1/verify/lines":`},
+			true,
+		},
 		{"a new response member", routes, edited{source, openAPIFile, `"Verdict": {`, members, added}, false},
-		{"a response member is renamed", routes, edited{source, openAPIFile, `"Verdict": {`, `"statusSince"`, `"since"`}, true},
-		{"a response member becomes optional", routes, edited{source, openAPIFile, `"Verdict": {`, `"result",`, ``}, true},
-		{"a member has another type", routes, edited{source, openAPIFile, `"LogVersion": {`, `"integer"`, `"string"`}, true},
+		{
+			"a response member is renamed",
+			routes,
+			edited{source, openAPIFile, `"Verdict": {`, `"statusSince"`, `"since"`},
+			true,
+		},
+		{
+			"a response member becomes optional",
+			routes,
+			edited{source, openAPIFile, `"Verdict": {`, `"result",`, ``},
+			true,
+		},
+		{
+			"a member has another type",
+			routes,
+			edited{source, openAPIFile, `"LogVersion": {`, `"integer"`, `"string"`},
+			true,
+		},
 		{"a new optional request member", routes, edited{source, openAPIFile, `"Events": {`, members, added}, false},
-		{"a new required request member", routes, edited{source, openAPIFile, `"Events": {`, `"required": [`, `"required": ["number",`}, true},
-		{"a new reason", (*release).codes, edited{source, "trust/verdict/codes.go", "", "var (", `var (_ = define("new", Failed)`}, false},
-		{"a reason has another outcome", (*release).codes, edited{source, "trust/verdict/codes.go", "define(", "Failed", "Unknown"}, true},
-		{"a result is renamed", (*release).codes, edited{source, "trust/verdict/verdict.go", "", `"indeterminate"`, `"open"`}, true},
-		{"another exit code", (*release).codes, edited{source, "cmd/internal/cli/exit.go", "ExitNotRead", "4", "5"}, true},
-		{"a new Go field", (*release).goAPI, edited{source, "node/api/client/client.go", "type Config", "{", "{Added int"}, false},
-		{"another Go signature", (*release).goAPI, edited{source, "node/api/client/client.go", "func New(", "Config", "*Config"}, true},
-		{"a new optional member of a head", (*release).formats, edited{source, "trust/registry/head/types.go", "type Head struct", "{", "{A int `json:\"a,omitzero\"`"}, true},
-		{"a new key in an event", (*release).formats, edited{source, "trust/status/statuslog/payload.go", "type eventMap", "{", "{A int `cbor:\"99,keyasint,omitempty\"`"}, true},
-		{"another protocol id", (*release).protocols, edited{source, "federation/wire/protocol.go", "", "/hutong/log/1", "/hutong/log/2"}, true},
-		{"a new element in a message", (*release).protocols, edited{source, "federation/wire/documents.go", "type ListRequest", "}\n", "A int}\n"}, true},
-		{"a vector changes", (*release).vectors, edited{vectors, "docs/vectors/core/a.json", "", "valid", "invalid"}, true},
+		{
+			"a new required request member",
+			routes,
+			edited{source, openAPIFile, `"Events": {`, `"required": [`, `"required": ["number",`},
+			true,
+		},
+		{
+			"a new reason",
+			(*release).codes,
+			edited{source, "trust/verdict/codes.go", "", "var (", `var (_ = define("new", Failed)`},
+			false,
+		},
+		{
+			"a reason has another outcome",
+			(*release).codes,
+			edited{source, "trust/verdict/codes.go", "define(", "Failed", "Unknown"},
+			true,
+		},
+		{
+			"a result is renamed",
+			(*release).codes,
+			edited{source, "trust/verdict/verdict.go", "", `"indeterminate"`, `"open"`},
+			true,
+		},
+		{
+			"another exit code",
+			(*release).codes,
+			edited{source, "cmd/internal/cli/exit.go", "ExitNotRead", "4", "5"},
+			true,
+		},
+		{
+			"a new Go field",
+			(*release).goAPI,
+			edited{source, "node/api/client/client.go", "type Config", "{", "{Added int"},
+			false,
+		},
+		{
+			"another Go signature",
+			(*release).goAPI,
+			edited{source, "node/api/client/client.go", "func New(", "Config", "*Config"},
+			true,
+		},
+		{
+			"a new optional member of a head",
+			(*release).formats,
+			edited{source, "trust/registry/head/types.go", "type Head struct", "{", "{A int `json:\"a,omitzero\"`"},
+			true,
+		},
+		{
+			"a new key in an event",
+			(*release).formats,
+			edited{
+				source,
+				"trust/status/statuslog/payload.go",
+				"type eventMap",
+				"{",
+				"{A int `cbor:\"99,keyasint,omitempty\"`",
+			},
+			true,
+		},
+		{
+			"another protocol id",
+			(*release).protocols,
+			edited{source, "federation/wire/protocol.go", "", "/hutong/log/1", "/hutong/log/2"},
+			true,
+		},
+		{
+			"a new element in a message",
+			(*release).protocols,
+			edited{source, "federation/wire/documents.go", "type ListRequest", "}\n", "A int}\n"},
+			true,
+		},
+		{
+			"a vector changes",
+			(*release).vectors,
+			edited{vectors, "docs/vectors/core/a.json", "", "valid", "invalid"},
+			true,
+		},
 	} {
 		before := describe(t, c.edit.FS, c.part)
 		after := describe(t, c.edit, c.part)
 		if got := broken(before, after); slices.Equal(before, after) || (len(got) > 0) != c.breaks {
-			t.Errorf("%s: %d facts become %d and break %q, want a change with breaks = %v", c.name, len(before), len(after), got, c.breaks)
+			t.Errorf("%s: %d facts become %d and break %q, want a change with breaks = %v",
+				c.name, len(before), len(after), got, c.breaks)
 		}
 	}
 }

@@ -14,7 +14,8 @@ var rawReaders = map[string][]string{
 	"(trust/registry.StatusReader).Events": {"registry/log.go"},
 	"(*consensus/state.ReadTx).Events":     nil,
 	"(*trust/offline.Copy).Events":         nil,
-	"consensus/state.Events":               {"state/readtx.go", "state/doubts.go"}, // the latter finds only doubts, never a valid status
+	// the latter finds only doubts, never a valid status
+	"consensus/state.Events": {"state/readtx.go", "state/doubts.go"},
 	// These scan a whole log. Their callers have checked it first.
 	"(*consensus/state.ReadTx).Subjects": {"packs/scan.go", "crlimport/crlimport.go"},
 	"consensus/state.Subjects":           {"state/readtx.go"},

@@ -18,7 +18,10 @@ import (
 func TestProfileSelectsTLCP(t *testing.T) {
 	ca := tlcpcerttest.New(t)
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	s.Listener = tlcp.NewListener(s.Listener, ca.Open(t, tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}).ServerConfig(true))
+	s.Listener = tlcp.NewListener(
+		s.Listener,
+		ca.Open(t, tlcpcert.Subject{Name: "node", Hosts: []string{"127.0.0.1"}}).ServerConfig(true),
+	)
 	s.Start()
 	defer s.Close()
 	address := strings.Replace(s.URL, "http:", "https:", 1)
@@ -32,10 +35,14 @@ func TestProfileSelectsTLCP(t *testing.T) {
 		"another node": {"https://127.0.0.1:1", ca.PEM(), false},
 		"another CA":   {address, tlcpcerttest.New(t).PEM(), false},
 	} {
-		Set(connect.Config{Protector: func() (keyfile.Protector, error) { return keyfile.Under(tlcpcerttest.Passphrase), nil }},
+		Set(
+			connect.Config{
+				Protector: func() (keyfile.Protector, error) { return keyfile.Under(tlcpcerttest.Passphrase), nil },
+			},
 			func() *profile.Profile {
 				return &profile.Profile{Nodes: []string{test.node}, CA: string(test.ca), TLCPCertificate: pair}
-			})
+			},
+		)
 		n := trusttest.Must(Open(address))
 		if _, err := n.Raw(t.Context(), "/"); (err == nil) != test.works {
 			t.Errorf("%s: got %v, want success = %v", name, err, test.works)

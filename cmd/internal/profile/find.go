@@ -16,7 +16,9 @@ func Remembered() (string, error) {
 	if !filepath.IsAbs(dir) {
 		var err error
 		if dir, err = os.UserConfigDir(); err != nil {
-			return "", errors.New("this user has no directory for settings; set HOME, or XDG_CONFIG_HOME to an absolute path")
+			return "", errors.New(
+				"this user has no directory for settings; set HOME, or XDG_CONFIG_HOME to an absolute path",
+			)
 		}
 	}
 	return filepath.Join(dir, "hutong", File), nil
@@ -67,8 +69,11 @@ func Find(dirs ...string) (*Profile, string, error) {
 		}
 		p, err := read(path, func(info os.FileInfo) error {
 			if othersCanWrite(info) {
-				return fmt.Errorf("%s belongs to another user or others can write to it, so it is not used; "+
-					"if you trust it, make it yours with mode 600, or run `hutong use` on it and work in another directory", path)
+				return fmt.Errorf(
+					"%s belongs to another user or others can write to it, so it is not used; "+
+						"if you trust it, make it yours with mode 600, or run `hutong use` on it and work in another directory",
+					path,
+				)
 			}
 			return nil
 		})

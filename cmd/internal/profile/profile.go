@@ -36,11 +36,16 @@ const (
 
 // A Profile is the content of a profile file. Only Name and Nodes are required.
 type Profile struct {
-	Name     string         `json:"name"`              // shown to the user, such as police
-	Province trust.Province `json:"province,omitzero"` // of the nodes
-	Nodes    []string       `json:"nodes"`             // addresses as client.New reads them, one in each element
-	CA       string         `json:"ca,omitzero"`       // PEM; only SM2 certificates select TLCP; empty selects the system's CAs
-	Token    string         `json:"token,omitzero"`    // an access token, or the text of a token file that a key server has wrapped
+	// shown to the user, such as police
+	Name string `json:"name"`
+	// of the nodes
+	Province trust.Province `json:"province,omitzero"`
+	// addresses as client.New reads them, one in each element
+	Nodes []string `json:"nodes"`
+	// PEM; only SM2 certificates select TLCP; empty selects the system's CAs
+	CA string `json:"ca,omitzero"`
+	// an access token, or the text of a token file that a key server has wrapped
+	Token string `json:"token,omitzero"`
 
 	// The files of certificates whose keys lie beside them. In the file, a relative path starts at the profile's directory.
 	TLCPCertificate string `json:"tlcpCertificate,omitzero"`
@@ -83,7 +88,8 @@ func (p *Profile) Check() error {
 		return errors.New("nodes must list one address in each entry, and at least one")
 	case p.CA != "" && (block == nil || strings.Contains(p.CA, "PRIVATE KEY")):
 		return errors.New("the CA must be PEM certificates, without a key")
-	case strings.ContainsFunc(p.Token, func(r rune) bool { return r <= ' ' || r > '~' }) && !keyclient.IsFile([]byte(p.Token)):
+	case strings.ContainsFunc(p.Token, func(r rune) bool { return r <= ' ' || r > '~' }) &&
+		!keyclient.IsFile([]byte(p.Token)):
 		return errors.New("the token has characters that no token has")
 	case strings.ContainsFunc(p.TLCPCertificate+p.Login+strings.Join(p.Nodes, ""), unprintable):
 		return errors.New("an address or a path has unprintable characters")

@@ -50,11 +50,20 @@ func TestRoundTrip(t *testing.T) {
 
 func TestReadRejects(t *testing.T) {
 	for _, text := range []string{
-		``, `secret`, `{"name":"a","nodes":[]}`, `{"nodes":["http://a"]}`, `{"name":"a\u001b[2J","nodes":["http://a"]}`,
-		`{"name":"a","nodes":["a:1"]}`, `{"name":"a","nodes":["http://a,http://b"]}`, `{"name":"a","nodes":["http://a","https://b"]}`,
-		`{"name":"a","nodes":["http://a"],"secret":1}`, `{"name":"a","nodes":["http://a"],"token":"secret","token":"secret"}`,
-		`{"name":"a","nodes":["http://a"],"token":"secret\nHeader: x"}`, `{"name":"a","nodes":["http://a"],"ca":"x"}`,
-		`{"name":"a","nodes":["http://a"],"region":"31"}`, `{"name":"a","nodes":["http://a"]} x`,
+		``,
+		`secret`,
+		`{"name":"a","nodes":[]}`,
+		`{"nodes":["http://a"]}`,
+		`{"name":"a\u001b[2J","nodes":["http://a"]}`,
+		`{"name":"a","nodes":["a:1"]}`,
+		`{"name":"a","nodes":["http://a,http://b"]}`,
+		`{"name":"a","nodes":["http://a","https://b"]}`,
+		`{"name":"a","nodes":["http://a"],"secret":1}`,
+		`{"name":"a","nodes":["http://a"],"token":"secret","token":"secret"}`,
+		`{"name":"a","nodes":["http://a"],"token":"secret\nHeader: x"}`,
+		`{"name":"a","nodes":["http://a"],"ca":"x"}`,
+		`{"name":"a","nodes":["http://a"],"region":"31"}`,
+		`{"name":"a","nodes":["http://a"]} x`,
 	} {
 		_, err := Read(put(t, filepath.Join(t.TempDir(), File), text, 0o600))
 		if err == nil || strings.Contains(err.Error(), "secret") {

@@ -60,7 +60,12 @@ func eventHas(f cborFields) func(*batchDraft) { return func(b *batchDraft) { f.p
 // furtherEvent appends an event. Unless f says otherwise, it states that another licence is valid since start.
 func furtherEvent(f cborFields) func(*batchDraft) {
 	return func(b *batchDraft) {
-		e := cborFields{eventKind: 1, eventSubject: anotherSubject[:], eventStatus: 1, eventEffective: int64(start)}.putInto(map[any]any{})
+		e := cborFields{
+			eventKind:      1,
+			eventSubject:   anotherSubject[:],
+			eventStatus:    1,
+			eventEffective: int64(start),
+		}.putInto(map[any]any{})
 		b.payload[batchEvents] = append(b.payload[batchEvents].([]any), f.putInto(e))
 	}
 }
@@ -68,11 +73,14 @@ func furtherEvent(f cborFields) func(*batchDraft) {
 // offerEdited offers an update whose one batch revokes the usual licence, before the edits.
 func (w *world) offerEdited(expect trust.RefusalCode, edits []func(*batchDraft)) {
 	w.begin()
-	w.Append(w.clock, signBatch(w.draftBatch(event(statuslog.StatusRevoked, start)), w.StatusKey(), func(b *batchDraft) {
-		for _, edit := range edits {
-			edit(b)
-		}
-	}))
+	w.Append(
+		w.clock,
+		signBatch(w.draftBatch(event(statuslog.StatusRevoked, start)), w.StatusKey(), func(b *batchDraft) {
+			for _, edit := range edits {
+				edit(b)
+			}
+		}),
+	)
 	w.head(expect)
 }
 
@@ -102,30 +110,84 @@ func statusBatches() []definition {
 
 func batchForms() []definition {
 	return []definition{
-		passes("B1-upper-limits", "The number, the times, the reason and the source code are at their upper limits.", batchCounts(
-			batchHas(cborFields{batchNumber: 1<<53 - 1, batchTime: int64(lastSecond)}),
-			eventHas(cborFields{eventReason: strings.Repeat("吊", 85) + ".", eventSourceCode: strings.Repeat("7", 64)}),
-			furtherEvent(cborFields{eventStatus: 99, eventEffective: int64(lastSecond), eventExpires: int64(lastSecond)}))),
-		passes("B1-lower-limits", "The batch was made in the first second after 1970, and an event is effective from the year 1.", batchCounts(
-			batchHas(cborFields{batchTime: 1}), furtherEvent(cborFields{eventEffective: int64(firstSecond)}))),
-		passes("B1-longest-authority", "The authority has 512 bytes. No anchor has it, so the batch is stored and does not count.",
-			batchGives(accepted, batchHas(cborFields{batchAuthority: strings.Repeat("A", 512)}))),
-		refused("B1-long-authority", "The authority has 513 bytes.", batchMalformed(batchHas(cborFields{batchAuthority: strings.Repeat("A", 513)}))),
+		passes(
+			"B1-upper-limits",
+			"The number, the times, the reason and the source code are at their upper limits.",
+			batchCounts(
+				batchHas(cborFields{batchNumber: 1<<53 - 1, batchTime: int64(lastSecond)}),
+				eventHas(cborFields{
+					eventReason:     strings.Repeat("吊", 85) + ".",
+					eventSourceCode: strings.Repeat("7", 64),
+				}),
+				furtherEvent(cborFields{
+					eventStatus:    99,
+					eventEffective: int64(lastSecond),
+					eventExpires:   int64(lastSecond),
+				})),
+		),
+		passes(
+			"B1-lower-limits",
+			"The batch was made in the first second after 1970, and an event is effective from the year 1.",
+			batchCounts(
+				batchHas(cborFields{batchTime: 1}), furtherEvent(cborFields{eventEffective: int64(firstSecond)})),
+		),
+		passes(
+			"B1-longest-authority",
+			"The authority has 512 bytes. No anchor has it, so the batch is stored and does not count.",
+			batchGives(accepted, batchHas(cborFields{batchAuthority: strings.Repeat("A", 512)})),
+		),
+		refused("B1-long-authority", "The authority has 513 bytes.", batchMalformed(batchHas(cborFields{
+			batchAuthority: strings.Repeat("A", 513),
+		}))),
 		refused("B1-number-zero", "The batch has the number 0.", batchMalformed(batchHas(cborFields{batchNumber: 0}))),
-		refused("B1-high-number", "The batch has the number 2^53.", batchMalformed(batchHas(cborFields{batchNumber: 1 << 53}))),
+		refused(
+			"B1-high-number",
+			"The batch has the number 2^53.",
+			batchMalformed(batchHas(cborFields{batchNumber: 1 << 53})),
+		),
 		refused("B1-no-operator", "The batch lacks key 6.", batchMalformed(batchHas(cborFields{batchOperator: nil}))),
 		refused("B1-no-events", "The batch has no event.", batchMalformed(batchHas(cborFields{batchEvents: []any{}}))),
 		refused("B1-unknown-kind", "An event has the kind 9.", batchMalformed(eventHas(cborFields{eventKind: 9}))),
-		refused("B1-unknown-status", "An event has the status 12.", batchMalformed(eventHas(cborFields{eventStatus: 12}))),
-		refused("B1-zero-subject", "A subject is all zero.", batchMalformed(eventHas(cborFields{eventSubject: make([]byte, 32)}))),
-		refused("B1-effective-zero", "An event has the effective time 0.", batchMalformed(eventHas(cborFields{eventEffective: 0}))),
-		refused("B1-after-9999", "An event is effective after the year 9999.", batchMalformed(eventHas(cborFields{eventEffective: int64(lastSecond + 1)}))),
-		refused("B1-long-reason", "A reason has 257 bytes in 87 characters.", batchMalformed(eventHas(cborFields{eventReason: strings.Repeat("吊", 85) + ".."}))),
-		refused("B1-direction-mark", "A reason has U+202E.", batchMalformed(eventHas(cborFields{eventReason: "a\u202eb"}))),
+		refused(
+			"B1-unknown-status",
+			"An event has the status 12.",
+			batchMalformed(eventHas(cborFields{eventStatus: 12})),
+		),
+		refused(
+			"B1-zero-subject",
+			"A subject is all zero.",
+			batchMalformed(eventHas(cborFields{eventSubject: make([]byte, 32)})),
+		),
+		refused(
+			"B1-effective-zero",
+			"An event has the effective time 0.",
+			batchMalformed(eventHas(cborFields{eventEffective: 0})),
+		),
+		refused("B1-after-9999", "An event is effective after the year 9999.", batchMalformed(eventHas(cborFields{
+			eventEffective: int64(lastSecond + 1),
+		}))),
+		refused("B1-long-reason", "A reason has 257 bytes in 87 characters.", batchMalformed(eventHas(cborFields{
+			eventReason: strings.Repeat("吊", 85) + "..",
+		}))),
+		refused(
+			"B1-direction-mark",
+			"A reason has U+202E.",
+			batchMalformed(eventHas(cborFields{eventReason: "a\u202eb"})),
+		),
 		refused("B1-other-algorithm", "The algorithm is ES256.", batchMalformed(headerHas(cborFields{1: -7}))),
-		refused("B1-short-kid", "The kid has 8 bytes.", batchMalformed(headerHas(cborFields{4: bytes.Repeat([]byte{1}, 8)}))),
-		refused("B1-other-type", "The protected header has the media type of an HT1 code.", batchMalformed(headerHas(cborFields{16: codeMediaType}))),
-		refused("B1-unprotected", "The unprotected header is not empty.", batchMalformed(func(b *batchDraft) { b.unprotected[4] = []byte{1} })),
+		refused(
+			"B1-short-kid",
+			"The kid has 8 bytes.",
+			batchMalformed(headerHas(cborFields{4: bytes.Repeat([]byte{1}, 8)})),
+		),
+		refused(
+			"B1-other-type",
+			"The protected header has the media type of an HT1 code.",
+			batchMalformed(headerHas(cborFields{16: codeMediaType})),
+		),
+		refused("B1-unprotected", "The unprotected header is not empty.", batchMalformed(func(b *batchDraft) {
+			b.unprotected[4] = []byte{1}
+		})),
 	}
 }
 
@@ -135,25 +197,72 @@ func eventRules() []definition {
 	inZhejiang := []any{zhejiang, other}
 	end := int64(start + day)
 	return []definition{
-		passes("B2-links", "Events of each status that may have a link have one. One names its own subject in another province.", batchCounts(
-			furtherEvent(cborFields{eventPredecessor: []any{shanghai, usual}}),
-			furtherEvent(cborFields{eventStatus: 6, eventEffective: int64(start - 1), eventSuccessor: inZhejiang}),
-			furtherEvent(cborFields{eventStatus: 8, eventEffective: int64(start - 2), eventSuccessor: inZhejiang}))),
-		passes("B2-kinds", "A valid licence and an affirmation name a licence, beside an issuance and the status of a file.", batchCounts(
-			furtherEvent(cborFields{eventLicence: usual}), furtherEvent(cborFields{eventKind: 8, eventLicence: usual, eventExpires: end}),
-			furtherEvent(cborFields{eventKind: 6}), furtherEvent(cborFields{eventKind: 7, eventStatus: 7}))),
-		refused("B2-predecessor", "A revocation has a predecessor.", batchMalformed(eventHas(cborFields{eventPredecessor: inZhejiang}))),
-		refused("B2-successor", "A revocation has a successor.", batchMalformed(eventHas(cborFields{eventSuccessor: inZhejiang}))),
+		passes(
+			"B2-links",
+			"Events of each status that may have a link have one. One names its own subject in another province.",
+			batchCounts(
+				furtherEvent(cborFields{eventPredecessor: []any{shanghai, usual}}),
+				furtherEvent(cborFields{eventStatus: 6, eventEffective: int64(start - 1), eventSuccessor: inZhejiang}),
+				furtherEvent(cborFields{eventStatus: 8, eventEffective: int64(start - 2), eventSuccessor: inZhejiang})),
+		),
+		passes(
+			"B2-kinds",
+			"A valid licence and an affirmation name a licence, beside an issuance and the status of a file.",
+			batchCounts(
+				furtherEvent(cborFields{eventLicence: usual}),
+				furtherEvent(cborFields{eventKind: 8, eventLicence: usual, eventExpires: end}),
+				furtherEvent(cborFields{eventKind: 6}),
+				furtherEvent(cborFields{eventKind: 7, eventStatus: 7}),
+			),
+		),
+		refused(
+			"B2-predecessor",
+			"A revocation has a predecessor.",
+			batchMalformed(eventHas(cborFields{eventPredecessor: inZhejiang})),
+		),
+		refused(
+			"B2-successor",
+			"A revocation has a successor.",
+			batchMalformed(eventHas(cborFields{eventSuccessor: inZhejiang})),
+		),
 		refused("B2-own-successor", "A successor is the event's own province and subject.",
 			batchMalformed(eventHas(cborFields{eventStatus: 8, eventSuccessor: []any{shanghai, usual}}))),
-		refused("B2-licence-in-revocation", "A revocation names a licence.", batchMalformed(eventHas(cborFields{eventLicence: other}))),
-		refused("B2-licence-in-certificate", "A valid event of kind 2 names a licence.", batchMalformed(furtherEvent(cborFields{eventKind: 2, eventLicence: usual}))),
-		refused("B2-revoked-issuance", "An issuance has the status revoked.", batchMalformed(furtherEvent(cborFields{eventKind: 6, eventStatus: 7}))),
-		refused("B2-affirmation-with-link", "An affirmation has a predecessor.", batchMalformed(furtherEvent(cborFields{eventKind: 8, eventPredecessor: inZhejiang}))),
-		refused("B2-file-expires", "An event of kind 7 has an expires.", batchMalformed(furtherEvent(cborFields{eventKind: 7, eventExpires: end}))),
-		refused("B2-crl-without-expires", "An event of kind 4 has no expires.", reservedBatch(trust.Malformed, " crls", true, cborFields{eventKind: 4, eventStatus: 1})),
+		refused(
+			"B2-licence-in-revocation",
+			"A revocation names a licence.",
+			batchMalformed(eventHas(cborFields{eventLicence: other})),
+		),
+		refused(
+			"B2-licence-in-certificate",
+			"A valid event of kind 2 names a licence.",
+			batchMalformed(furtherEvent(cborFields{eventKind: 2, eventLicence: usual})),
+		),
+		refused(
+			"B2-revoked-issuance",
+			"An issuance has the status revoked.",
+			batchMalformed(furtherEvent(cborFields{eventKind: 6, eventStatus: 7})),
+		),
+		refused("B2-affirmation-with-link", "An affirmation has a predecessor.", batchMalformed(furtherEvent(cborFields{
+			eventKind:        8,
+			eventPredecessor: inZhejiang,
+		}))),
+		refused(
+			"B2-file-expires",
+			"An event of kind 7 has an expires.",
+			batchMalformed(furtherEvent(cborFields{eventKind: 7, eventExpires: end})),
+		),
+		refused(
+			"B2-crl-without-expires",
+			"An event of kind 4 has no expires.",
+			reservedBatch(trust.Malformed, " crls", true, cborFields{eventKind: 4, eventStatus: 1}),
+		),
 		refused("B2-crl-number", "The source code of an event of kind 4 is no decimal number.",
-			reservedBatch(trust.Malformed, " crls", true, cborFields{eventKind: 4, eventStatus: 1, eventExpires: end, eventSourceCode: "0x1"})),
+			reservedBatch(trust.Malformed, " crls", true, cborFields{
+				eventKind:       4,
+				eventStatus:     1,
+				eventExpires:    end,
+				eventSourceCode: "0x1",
+			})),
 	}
 }
 
@@ -161,10 +270,13 @@ func eventRules() []definition {
 func reservedBatch(expect trust.RefusalCode, authority string, operator bool, f cborFields) func(*world) {
 	return func(w *world) {
 		w.begin()
-		w.Append(w.clock, signBatch(w.draftBatch(event(statuslog.StatusRevoked, start)), w.OperatorKey(), func(b *batchDraft) {
-			cborFields{batchAuthority: authority, batchOperator: operator}.putInto(b.payload)
-			f.putInto(b.event(0))
-		}))
+		w.Append(
+			w.clock,
+			signBatch(w.draftBatch(event(statuslog.StatusRevoked, start)), w.OperatorKey(), func(b *batchDraft) {
+				cborFields{batchAuthority: authority, batchOperator: operator}.putInto(b.payload)
+				f.putInto(b.event(0))
+			}),
+		)
 		w.head(expect)
 		w.wantStanding("fresh")
 	}
@@ -174,26 +286,66 @@ func reservedAuthorities() []definition {
 	crl := cborFields{eventKind: 4, eventStatus: 1, eventExpires: int64(start + day), eventSourceCode: "17"}
 	dispute := cborFields{eventKind: 5, eventStatus: 10}
 	return []definition{
-		passes("B3-crls", "The operator logs a CRL under the reserved authority.", reservedBatch(accepted, " crls", true, crl)),
-		passes("B3-dispute", "The operator logs a dispute, which changes no status.", reservedBatch(accepted, " disputes", true, dispute)),
-		refused("B3-crls-without-operator", "A batch of CRLs has operator false.", reservedBatch(trust.Malformed, " crls", false, crl)),
-		refused("B3-disputes-without-operator", "A batch of disputes has operator false.", reservedBatch(trust.Malformed, " disputes", false, dispute)),
-		refused("B3-licence-among-crls", "A batch of CRLs has an event of kind 1.", reservedBatch(trust.Malformed, " crls", true, nil)),
-		refused("B3-revoked-dispute", "A dispute has the status revoked.", reservedBatch(trust.Malformed, " disputes", true, cborFields{eventKind: 5})),
+		passes(
+			"B3-crls",
+			"The operator logs a CRL under the reserved authority.",
+			reservedBatch(accepted, " crls", true, crl),
+		),
+		passes(
+			"B3-dispute",
+			"The operator logs a dispute, which changes no status.",
+			reservedBatch(accepted, " disputes", true, dispute),
+		),
+		refused(
+			"B3-crls-without-operator",
+			"A batch of CRLs has operator false.",
+			reservedBatch(trust.Malformed, " crls", false, crl),
+		),
+		refused(
+			"B3-disputes-without-operator",
+			"A batch of disputes has operator false.",
+			reservedBatch(trust.Malformed, " disputes", false, dispute),
+		),
+		refused(
+			"B3-licence-among-crls",
+			"A batch of CRLs has an event of kind 1.",
+			reservedBatch(trust.Malformed, " crls", true, nil),
+		),
+		refused(
+			"B3-revoked-dispute",
+			"A dispute has the status revoked.",
+			reservedBatch(trust.Malformed, " disputes", true, cborFields{eventKind: 5}),
+		),
 		refused("B3-dispute-with-reason", "A dispute has an optional key.",
-			reservedBatch(trust.Malformed, " disputes", true, cborFields{eventKind: 5, eventStatus: 11, eventReason: "settled"})),
+			reservedBatch(trust.Malformed, " disputes", true, cborFields{
+				eventKind:   5,
+				eventStatus: 11,
+				eventReason: "settled",
+			})),
 		refused("B3-crl-of-authority", "An ordinary authority logs an event of kind 4.", batchMalformed(eventHas(crl))),
-		refused("B3-dispute-of-authority", "An ordinary authority logs an event of kind 5.", batchMalformed(eventHas(dispute))),
-		refused("B3-disputed-licence", "An event of kind 1 has the status disputed.", batchMalformed(eventHas(cborFields{eventStatus: 10}))),
+		refused(
+			"B3-dispute-of-authority",
+			"An ordinary authority logs an event of kind 5.",
+			batchMalformed(eventHas(dispute)),
+		),
+		refused(
+			"B3-disputed-licence",
+			"An event of kind 1 has the status disputed.",
+			batchMalformed(eventHas(cborFields{eventStatus: 10})),
+		),
 	}
 }
 
 func batchContradictions() []definition {
 	usual := usualSubject[:]
 	return []definition{
-		passes("B4-distinct", "Three further events differ from the first in the kind, in the subject, and by one second.", batchCounts(
-			furtherEvent(cborFields{eventKind: 2, eventSubject: usual}), furtherEvent(nil),
-			furtherEvent(cborFields{eventSubject: usual, eventEffective: int64(start - 1)}))),
+		passes(
+			"B4-distinct",
+			"Three further events differ from the first in the kind, in the subject, and by one second.",
+			batchCounts(
+				furtherEvent(cborFields{eventKind: 2, eventSubject: usual}), furtherEvent(nil),
+				furtherEvent(cborFields{eventSubject: usual, eventEffective: int64(start - 1)})),
+		),
 		refused("B4-same-time", "Two events have the same kind, subject and effective time.",
 			batchGives(trust.Contradiction, furtherEvent(cborFields{eventSubject: usual}))),
 	}
@@ -204,7 +356,10 @@ func batchSignatures() []definition {
 		passes("B5-signed", "The signature covers the media type as external_aad.", batchCounts()),
 		refused("B5-empty-aad", "The signature was made with an empty external_aad, so the leaf does not count.",
 			batchGives(accepted, func(b *batchDraft) { b.externalAAD = "" })),
-		refused("B5-aad-of-a-code", "The signature was made with the external_aad of an HT1 code, so the leaf does not count.",
-			batchGives(accepted, func(b *batchDraft) { b.externalAAD = codeMediaType })),
+		refused(
+			"B5-aad-of-a-code",
+			"The signature was made with the external_aad of an HT1 code, so the leaf does not count.",
+			batchGives(accepted, func(b *batchDraft) { b.externalAAD = codeMediaType }),
+		),
 	}
 }

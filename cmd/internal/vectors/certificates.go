@@ -34,16 +34,26 @@ func commonName(text []byte) []byte { return der.Sequence(der.Set(attribute(3, t
 
 func sm2Party(name string) party {
 	k := key("party " + name)
-	return party{commonName(utf8String(name)), k.Public().Bytes(), der.Sequence(der.OID(1, 2, 156, 10197, 1, 501)), func(tbs []byte) []byte { return signature(k, tbs).Sig }}
+	return party{
+		commonName(utf8String(name)),
+		k.Public().Bytes(),
+		der.Sequence(der.OID(1, 2, 156, 10197, 1, 501)),
+		func(tbs []byte) []byte { return signature(k, tbs).Sig },
+	}
 }
 
 // foreignParty returns a party with an RSA or ECDSA key.
 func foreignParty(k crypto.Signer, options crypto.SignerOpts, algorithm ...[]byte) party {
-	return party{commonName(utf8String("foreign")), must(x509.MarshalPKIXPublicKey(k.Public())), der.Sequence(algorithm...), func(tbs []byte) []byte {
-		h := options.HashFunc().New()
-		h.Write(tbs)
-		return must(k.Sign(rand.Reader, h.Sum(nil), options))
-	}}
+	return party{
+		commonName(utf8String("foreign")),
+		must(x509.MarshalPKIXPublicKey(k.Public())),
+		der.Sequence(algorithm...),
+		func(tbs []byte) []byte {
+			h := options.HashFunc().New()
+			h.Write(tbs)
+			return must(k.Sign(rand.Reader, h.Sum(nil), options))
+		},
+	}
 }
 
 func rsaKey() *rsa.PrivateKey {
@@ -58,7 +68,11 @@ func rsaParty(n int, options crypto.SignerOpts, parameters []byte) party {
 func rsaSHA256() party { return rsaParty(11, crypto.SHA256, asn1.NullBytes) }
 
 func ecdsaParty() party {
-	return foreignParty(must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), crypto.SHA256, der.OID(1, 2, 840, 10045, 4, 3, 2))
+	return foreignParty(
+		must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)),
+		crypto.SHA256,
+		der.OID(1, 2, 840, 10045, 4, 3, 2),
+	)
 }
 
 func (p party) named(name []byte) party {
@@ -68,9 +82,16 @@ func (p party) named(name []byte) party {
 
 // certify returns a certificate that is in force at the start.
 func (p party) certify(subject party, extensions ...[]byte) []byte {
-	tbs := der.Sequence(der.Tagged(0, der.Int(2)), der.BigInt(new(big.Int).SetBytes(slices.Concat([]byte{1}, subject.spki[len(subject.spki)-16:]))), p.algorithm,
-		p.name, der.Sequence(der.UTCTime(start-400*day), der.UTCTime(start+3000*day)), subject.name, subject.spki,
-		der.If(len(extensions) > 0, der.Tagged(3, der.Sequence(extensions...))))
+	tbs := der.Sequence(
+		der.Tagged(0, der.Int(2)),
+		der.BigInt(new(big.Int).SetBytes(slices.Concat([]byte{1}, subject.spki[len(subject.spki)-16:]))),
+		p.algorithm,
+		p.name,
+		der.Sequence(der.UTCTime(start-400*day), der.UTCTime(start+3000*day)),
+		subject.name,
+		subject.spki,
+		der.If(len(extensions) > 0, der.Tagged(3, der.Sequence(extensions...))),
+	)
 	return der.Sequence(tbs, p.algorithm, der.Bits(p.sign(tbs)))
 }
 
@@ -132,25 +153,54 @@ func algorithms() []definition {
 	signer := sm2Party("signer")
 	under := func(issuer party) [][]byte { return [][]byte{issuer.root(), issuer.certify(signer)} }
 	return []definition{
-		chain(accepted, "C1-sm2", "An SM2 root has certified an SM2 key, without extensions.", func() [][]byte { return under(root) }),
-		chain(accepted, "C1-rsa-root", "The root signs with RSA, PKCS #1 v1.5 and SHA-256.", func() [][]byte { return under(rsaSHA256()) }),
+		chain(accepted, "C1-sm2", "An SM2 root has certified an SM2 key, without extensions.", func() [][]byte {
+			return under(root)
+		}),
+		chain(accepted, "C1-rsa-root", "The root signs with RSA, PKCS #1 v1.5 and SHA-256.", func() [][]byte {
+			return under(rsaSHA256())
+		}),
 		chain(accepted, "C1-pss-root", "The root signs with RSA, PSS and SHA-384.", func() [][]byte {
 			sha384 := der.Sequence(der.OID(2, 16, 840, 1, 101, 3, 4, 2, 2), asn1.NullBytes)
-			parameters := der.Sequence(der.Tagged(0, sha384), der.Tagged(1, der.Sequence(der.OID(1, 2, 840, 113549, 1, 1, 8), sha384)), der.Tagged(2, der.Int(48)))
+			parameters := der.Sequence(
+				der.Tagged(0, sha384),
+				der.Tagged(1, der.Sequence(der.OID(1, 2, 840, 113549, 1, 1, 8), sha384)),
+				der.Tagged(2, der.Int(48)),
+			)
 			return under(rsaParty(10, &rsa.PSSOptions{Hash: crypto.SHA384, SaltLength: 48}, parameters))
 		}),
-		chain(accepted, "C1-ecdsa-root", "The root signs with ECDSA on P-256 and SHA-256.", func() [][]byte { return under(ecdsaParty()) }),
-		chain(accepted, "C1-rsa-key", "The anchor's key is RSA of 2,048 bits.", func() [][]byte { return [][]byte{root.root(), root.certify(rsaSHA256())} }),
-		chain(trust.OverClaim, "C1-short-rsa-key", "The anchor's key is RSA of 2,046 bits, so it fits no algorithm.", func() [][]byte {
-			n := new(big.Int).Rsh(rsaKey().N, 2)
-			short := party{name: signer.name, spki: must(x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: n.SetBit(n, 0, 1), E: 65537}))}
-			return [][]byte{root.root(), root.certify(short)}
+		chain(accepted, "C1-ecdsa-root", "The root signs with ECDSA on P-256 and SHA-256.", func() [][]byte {
+			return under(ecdsaParty())
 		}),
-		chain(trust.OverClaim, "C1-ecdsa-key", "The anchor's key is ECDSA, so it fits no algorithm.", func() [][]byte { return [][]byte{root.root(), root.certify(ecdsaParty())} }),
-		chain(notChained, "C1-sha1", "The root has signed the anchor's certificate with RSA and SHA-1.", func() [][]byte {
-			return [][]byte{rsaSHA256().root(), rsaParty(5, crypto.SHA1, asn1.NullBytes).certify(signer)}
+		chain(accepted, "C1-rsa-key", "The anchor's key is RSA of 2,048 bits.", func() [][]byte {
+			return [][]byte{root.root(), root.certify(rsaSHA256())}
 		}),
-		chain(malformed, "C1-trailing-byte", "A byte follows the anchor's certificate.", func() [][]byte { return [][]byte{root.root(), append(root.certify(signer), 0)} }),
+		chain(
+			trust.OverClaim,
+			"C1-short-rsa-key",
+			"The anchor's key is RSA of 2,046 bits, so it fits no algorithm.",
+			func() [][]byte {
+				n := new(big.Int).Rsh(rsaKey().N, 2)
+				short := party{
+					name: signer.name,
+					spki: must(x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: n.SetBit(n, 0, 1), E: 65537})),
+				}
+				return [][]byte{root.root(), root.certify(short)}
+			},
+		),
+		chain(trust.OverClaim, "C1-ecdsa-key", "The anchor's key is ECDSA, so it fits no algorithm.", func() [][]byte {
+			return [][]byte{root.root(), root.certify(ecdsaParty())}
+		}),
+		chain(
+			notChained,
+			"C1-sha1",
+			"The root has signed the anchor's certificate with RSA and SHA-1.",
+			func() [][]byte {
+				return [][]byte{rsaSHA256().root(), rsaParty(5, crypto.SHA1, asn1.NullBytes).certify(signer)}
+			},
+		),
+		chain(malformed, "C1-trailing-byte", "A byte follows the anchor's certificate.", func() [][]byte {
+			return [][]byte{root.root(), append(root.certify(signer), 0)}
+		}),
 		chain(malformed, "C1-extension-twice", "The anchor's certificate has basicConstraints twice.", func() [][]byte {
 			return [][]byte{root.root(), root.certify(signer, extension(19, true, der.Sequence()), isCA())}
 		}),
@@ -168,13 +218,41 @@ func issuerNames() []definition {
 	a := attribute(3, utf8String("a"))
 	b := attribute(10, utf8String("b"))
 	return []definition{
-		names(accepted, "C2-case-and-space", "The issuer name differs from the root's in string type, letter case and white space.",
-			cn("example ca"), commonName(der.Element(asn1.TagPrintableString, []byte(" Example  CA ")))),
-		names(accepted, "C2-bmp-string", "The issuer name is a BMPString, and the root's a UTF8String.", cn("根A"), commonName(der.Element(asn1.TagBMPString, []byte{0x68, 0x39, 0, 'a'}))),
-		names(accepted, "C2-order-within-rdn", "The issuer name has the attributes of an RDN in another order, and an empty RDN.",
-			der.Sequence(der.Set(a, b)), der.Sequence(der.Set(), der.Set(b, a))),
-		names(notChained, "C2-order-of-rdns", "The issuer name has the root's RDNs in another order.", der.Sequence(der.Set(a), der.Set(b)), der.Sequence(der.Set(b), der.Set(a))),
-		names(notChained, "C2-case-beyond-ascii", "The issuer name differs from the root's in the case of a letter that is not ASCII.", cn("é"), cn("É")),
+		names(
+			accepted,
+			"C2-case-and-space",
+			"The issuer name differs from the root's in string type, letter case and white space.",
+			cn("example ca"),
+			commonName(der.Element(asn1.TagPrintableString, []byte(" Example  CA "))),
+		),
+		names(
+			accepted,
+			"C2-bmp-string",
+			"The issuer name is a BMPString, and the root's a UTF8String.",
+			cn("根A"),
+			commonName(der.Element(asn1.TagBMPString, []byte{0x68, 0x39, 0, 'a'})),
+		),
+		names(
+			accepted,
+			"C2-order-within-rdn",
+			"The issuer name has the attributes of an RDN in another order, and an empty RDN.",
+			der.Sequence(der.Set(a, b)),
+			der.Sequence(der.Set(), der.Set(b, a)),
+		),
+		names(
+			notChained,
+			"C2-order-of-rdns",
+			"The issuer name has the root's RDNs in another order.",
+			der.Sequence(der.Set(a), der.Set(b)),
+			der.Sequence(der.Set(b), der.Set(a)),
+		),
+		names(
+			notChained,
+			"C2-case-beyond-ascii",
+			"The issuer name differs from the root's in the case of a letter that is not ASCII.",
+			cn("é"),
+			cn("É"),
+		),
 		names(notChained, "C2-empty", "The issuer name and the root's name are empty.", der.Sequence(), der.Sequence()),
 	}
 }
@@ -196,16 +274,29 @@ func paths() []definition {
 	return []definition{
 		chain(accepted, "C3-longest", "The path has 6 certificates.", ofLength(6)),
 		chain(notChained, "C3-too-long", "The path has 7 certificates.", ofLength(7)),
-		chain(accepted, "C3-key-identifiers", "The authority key identifier differs from the root's subject key identifier.", func() [][]byte {
-			return [][]byte{root.certify(root, isCA(), extension(14, false, der.Octets([]byte{1}))), root.certify(signer, extension(35, false, der.Sequence([]byte{0x80, 1, 2})))}
-		}),
+		chain(
+			accepted,
+			"C3-key-identifiers",
+			"The authority key identifier differs from the root's subject key identifier.",
+			func() [][]byte {
+				return [][]byte{
+					root.certify(root, isCA(), extension(14, false, der.Octets([]byte{1}))),
+					root.certify(signer, extension(35, false, der.Sequence([]byte{0x80, 1, 2}))),
+				}
+			},
+		),
 		chain(accepted, "C3-single-signer", "The anchor's certificate is a root and no CA.", func() [][]byte {
 			c := signer.certify(signer)
 			return [][]byte{c, c}
 		}),
-		chain(notChained, "C3-under-single-signer", "A root that is no CA has signed the anchor's certificate.", func() [][]byte {
-			return [][]byte{root.certify(root), root.certify(signer)}
-		}),
+		chain(
+			notChained,
+			"C3-under-single-signer",
+			"A root that is no CA has signed the anchor's certificate.",
+			func() [][]byte {
+				return [][]byte{root.certify(root), root.certify(signer)}
+			},
+		),
 		chain(notChained, "C3-other-key", "The issuer has the root's name and another key.", func() [][]byte {
 			return [][]byte{root.root(), sm2Party("other").named(root.name).certify(signer)}
 		}),
@@ -234,19 +325,63 @@ func constraints() []definition {
 		return der.Sequence(der.OID(2, 999, 1), der.If(critical, der.True()), der.Octets(asn1.NullBytes))
 	}
 	return []definition{
-		chain(accepted, "C4-path-length", "One CA with keyCertSign is below a root whose path length is 1.", through(isCA(1), ca, isCA(0), keyCertSign)),
-		chain(accepted, "C4-self-issued", "A self-issued CA is below a root whose path length is 0.", through(isCA(0), ca.named(root.name), isCA())),
-		chain(notChained, "C4-path-length-exceeded", "One CA is below a root whose path length is 0.", through(isCA(0), ca, isCA())),
-		chain(notChained, "C4-no-ca", "The issuer of the anchor's certificate has keyCertSign and is no CA.", through(isCA(), ca, keyCertSign)),
-		chain(notChained, "C4-key-usage", "The key usage of a CA lacks keyCertSign.", through(isCA(), ca, isCA(), digitalSignature)),
+		chain(
+			accepted,
+			"C4-path-length",
+			"One CA with keyCertSign is below a root whose path length is 1.",
+			through(isCA(1), ca, isCA(0), keyCertSign),
+		),
+		chain(
+			accepted,
+			"C4-self-issued",
+			"A self-issued CA is below a root whose path length is 0.",
+			through(isCA(0), ca.named(root.name), isCA()),
+		),
+		chain(
+			notChained,
+			"C4-path-length-exceeded",
+			"One CA is below a root whose path length is 0.",
+			through(isCA(0), ca, isCA()),
+		),
+		chain(
+			notChained,
+			"C4-no-ca",
+			"The issuer of the anchor's certificate has keyCertSign and is no CA.",
+			through(isCA(), ca, keyCertSign),
+		),
+		chain(
+			notChained,
+			"C4-key-usage",
+			"The key usage of a CA lacks keyCertSign.",
+			through(isCA(), ca, isCA(), digitalSignature),
+		),
 
-		chain(accepted, "C5-allowed", "The anchor's certificate has critical extensions that are allowed, and an unknown one that is not critical.", signerWith(
-			digitalSignature, extension(17, true, der.Sequence(host)), extension(32, true, der.Sequence(der.Sequence(der.OID(2, 999, 2)))),
-			extension(37, true, der.Sequence(der.OID(1, 3, 6, 1, 5, 5, 7, 3, 36))), unknown(false))),
-		chain(notChained, "C5-unknown-critical", "The anchor's certificate has an unknown critical extension.", signerWith(unknown(true))),
-		chain(notChained, "C5-unknown-critical-in-root", "The root has an unknown critical extension.", func() [][]byte {
-			return [][]byte{root.certify(root, isCA(), unknown(true)), root.certify(signer)}
-		}),
+		chain(
+			accepted,
+			"C5-allowed",
+			"The anchor's certificate has critical extensions that are allowed, and an unknown one that is not critical.",
+			signerWith(
+				digitalSignature,
+				extension(17, true, der.Sequence(host)),
+				extension(32, true, der.Sequence(der.Sequence(der.OID(2, 999, 2)))),
+				extension(37, true, der.Sequence(der.OID(1, 3, 6, 1, 5, 5, 7, 3, 36))),
+				unknown(false),
+			),
+		),
+		chain(
+			notChained,
+			"C5-unknown-critical",
+			"The anchor's certificate has an unknown critical extension.",
+			signerWith(unknown(true)),
+		),
+		chain(
+			notChained,
+			"C5-unknown-critical-in-root",
+			"The root has an unknown critical extension.",
+			func() [][]byte {
+				return [][]byte{root.certify(root, isCA(), unknown(true)), root.certify(signer)}
+			},
+		),
 		chain(notChained, "C5-name-constraints", "A CA has name constraints that are not critical.",
 			through(isCA(), ca, isCA(), extension(30, false, der.Sequence(der.Tagged(0, der.Sequence(host)))))),
 	}

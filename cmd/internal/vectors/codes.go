@@ -22,29 +22,49 @@ func resultOrder() []definition {
 			s.publish()
 			s.clock += hour
 		})),
-		refused("V1-failed-first", "A failed step 8 precedes an unknown step 5, and decides although the data has expired.", shownInvalid("credential-revoked", func(s *showing) {
-			s.anchor().Formats = []string{"OFD"}
-			s.log(event(isRevoked, start))
-			s.publish()
-			s.clock += 2 * day
-		})),
-		refused("V1-failed-by-step", "Of two failed steps, the reason of step 7 precedes that of step 8.", shownInvalid("expired", func(s *showing) {
-			s.code.expires = start - 1
-			s.log(event(isRevoked, start))
-		})),
-		refused("V1-unknown-before-note", "An unknown step 9 precedes a note of step 5.", shownUnknown("stale-data", func(s *showing) {
-			s.code.claimed = "310000-01"
-			s.publish()
-			s.clock += hour
-		})),
-		refused("V1-no-national-list", "The reader has no national list.", shownUnknown("verifier-not-ready", func(s *showing) {
-			s.published = true
-			s.v.Pin = sm3.Sum([]byte("a list that has not arrived"))
-		})),
-		refused("V1-version-2-in-force", "The national list has put version 2 in force.", shownUnknown("verifier-not-ready", func(s *showing) {
-			s.publish()
-			s.national(accepted, set("policy.formatVersion", 2))
-		})),
+		refused(
+			"V1-failed-first",
+			"A failed step 8 precedes an unknown step 5, and decides although the data has expired.",
+			shownInvalid("credential-revoked", func(s *showing) {
+				s.anchor().Formats = []string{"OFD"}
+				s.log(event(isRevoked, start))
+				s.publish()
+				s.clock += 2 * day
+			}),
+		),
+		refused(
+			"V1-failed-by-step",
+			"Of two failed steps, the reason of step 7 precedes that of step 8.",
+			shownInvalid("expired", func(s *showing) {
+				s.code.expires = start - 1
+				s.log(event(isRevoked, start))
+			}),
+		),
+		refused(
+			"V1-unknown-before-note",
+			"An unknown step 9 precedes a note of step 5.",
+			shownUnknown("stale-data", func(s *showing) {
+				s.code.claimed = "310000-01"
+				s.publish()
+				s.clock += hour
+			}),
+		),
+		refused(
+			"V1-no-national-list",
+			"The reader has no national list.",
+			shownUnknown("verifier-not-ready", func(s *showing) {
+				s.published = true
+				s.v.Pin = sm3.Sum([]byte("a list that has not arrived"))
+			}),
+		),
+		refused(
+			"V1-version-2-in-force",
+			"The national list has put version 2 in force.",
+			shownUnknown("verifier-not-ready", func(s *showing) {
+				s.publish()
+				s.national(accepted, set("policy.formatVersion", 2))
+			}),
+		),
 	}
 }
 
@@ -61,28 +81,40 @@ func codeLayers() []definition {
 			s.states("备注", strings.Repeat("a", 200))
 			s.query.Credential = []byte(qrcodetest.Pack(s.code.sign()))
 		})),
-		refused("V1-ht1-long-text", "The text has 8,193 bytes.", notRead("too-large", func([]byte) []byte { return []byte("HT1:" + strings.Repeat("0", 8189)) })),
+		refused("V1-ht1-long-text", "The text has 8,193 bytes.", notRead("too-large", func([]byte) []byte {
+			return []byte("HT1:" + strings.Repeat("0", 8189))
+		})),
 		refused("V1-ht1-inflates", "The data has 16,385 bytes after decompression.",
 			notRead("too-large", func([]byte) []byte { return []byte(qrcodetest.Pack(make([]byte, 16385))) })),
-		refused("V1-ht1-no-prefix", "The text has no prefix.", notRead("not-a-credential", func([]byte) []byte { return []byte("A LICENCE") })),
+		refused("V1-ht1-no-prefix", "The text has no prefix.", notRead("not-a-credential", func([]byte) []byte {
+			return []byte("A LICENCE")
+		})),
 		refused("V1-ht1-other-prefix", "The prefix is HT2.",
 			notRead("not-a-credential", func(cose []byte) []byte {
 				return bytes.Replace(codeText(storedBlock(cose)), []byte("HT1"), []byte("HT2"), 1)
 			})),
 		refused("V1-ht1-base45-group", "A group of base45 is above 65,535.",
-			notRead("scan-incomplete", func(cose []byte) []byte { return slices.Replace(codeText(storedBlock(cose)), 40, 43, []byte("GGW")...) })),
+			notRead("scan-incomplete", func(cose []byte) []byte {
+				return slices.Replace(codeText(storedBlock(cose)), 40, 43, []byte("GGW")...)
+			})),
 		refused("V1-ht1-checksum", "The Adler-32 is wrong.", inStream(func(b []byte) []byte {
 			b[len(b)-1] ^= 1
 			return b
 		})),
-		refused("V1-ht1-after-stream", "A byte follows the zlib stream.", inStream(func(b []byte) []byte { return append(b, 0) })),
+		refused("V1-ht1-after-stream", "A byte follows the zlib stream.", inStream(func(b []byte) []byte {
+			return append(b, 0)
+		})),
 		refused("V1-ht1-padding-bits", "A padding bit of the stored block is set.", inStream(func(b []byte) []byte {
 			b[2] |= 0x80
 			return b
 		})),
-		refused("V1-ht1-no-tag", "The COSE_Sign1 lacks its tag.", notRead("unreadable", func(cose []byte) []byte { return codeText(storedBlock(cose[1:])) })),
+		refused("V1-ht1-no-tag", "The COSE_Sign1 lacks its tag.", notRead("unreadable", func(cose []byte) []byte {
+			return codeText(storedBlock(cose[1:]))
+		})),
 		refused("V1-ht1-long-head", "The array's length is not in its shortest form.",
-			notRead("unreadable", func(cose []byte) []byte { return codeText(storedBlock(slices.Replace(cose, 1, 2, 0x98, 4))) })),
+			notRead("unreadable", func(cose []byte) []byte {
+				return codeText(storedBlock(slices.Replace(cose, 1, 2, 0x98, 4)))
+			})),
 	}
 }
 
@@ -97,23 +129,41 @@ func codeClaims() []definition {
 		}
 	}
 	return []definition{
-		passes("V1-ht1-largest-face", "The face has 16 claims, one with a name of 64 and a value of 256 bytes.", shownValid(faces(16))),
+		passes(
+			"V1-ht1-largest-face",
+			"The face has 16 claims, one with a name of 64 and a value of 256 bytes.",
+			shownValid(faces(16)),
+		),
 		refused("V1-ht1-17-claims", "The face has 17 claims.", unreadable(faces(17))),
-		refused("V1-ht1-unprotected", "The unprotected header is not empty.", unreadable(func(s *showing) { s.code.unprotected = cborFields{4: []byte{1}} })),
-		refused("V1-ht1-other-algorithm", "The algorithm is ES256.", unreadable(func(s *showing) { s.code.protected = cborFields{1: -7} })),
+		refused("V1-ht1-unprotected", "The unprotected header is not empty.", unreadable(func(s *showing) {
+			s.code.unprotected = cborFields{4: []byte{1}}
+		})),
+		refused("V1-ht1-other-algorithm", "The algorithm is ES256.", unreadable(func(s *showing) {
+			s.code.protected = cborFields{1: -7}
+		})),
 		refused("V1-ht1-array-of-one", "The x5chain is an array of one certificate.",
 			unreadable(func(s *showing) { s.code.protected = cborFields{33: [][]byte{s.authority.Certificate.Raw}} })),
-		refused("V1-ht1-unknown-claim", "The payload has the key 2.", unreadable(func(s *showing) { s.code.payload = cborFields{2: "张三"} })),
-		refused("V1-ht1-version-2", "The claims have the version 2.", unreadable(func(s *showing) { s.code.version = 2 })),
-		refused("V1-ht1-zero-handle", "The handle is all zero.", unreadable(func(s *showing) { s.code.handle = trusttest.Handle{} })),
-		refused("V1-ht1-exp-at-iat", "The exp is not after the iat.", unreadable(func(s *showing) { s.code.expires = timeOfIssue })),
+		refused("V1-ht1-unknown-claim", "The payload has the key 2.", unreadable(func(s *showing) {
+			s.code.payload = cborFields{2: "张三"}
+		})),
+		refused("V1-ht1-version-2", "The claims have the version 2.", unreadable(func(s *showing) {
+			s.code.version = 2
+		})),
+		refused("V1-ht1-zero-handle", "The handle is all zero.", unreadable(func(s *showing) {
+			s.code.handle = trusttest.Handle{}
+		})),
+		refused("V1-ht1-exp-at-iat", "The exp is not after the iat.", unreadable(func(s *showing) {
+			s.code.expires = timeOfIssue
+		})),
 		refused("V1-ht1-long-presentation", "A presentation lasts a second more than 24 hours.",
 			unreadable(func(s *showing) {
 				s.code.kind = 1
 				s.code.issued = start - day
 				s.code.expires = start + 1
 			})),
-		refused("V1-ht1-direction-mark", "A face claim has U+202E.", unreadable(func(s *showing) { s.states("姓名", "张\u202e三") })),
+		refused("V1-ht1-direction-mark", "A face claim has U+202E.", unreadable(func(s *showing) {
+			s.states("姓名", "张\u202e三")
+		})),
 		refused("V1-ht1-two-identifiers", "Two face claims state different identifiers.", unreadable(func(s *showing) {
 			s.statesIdentifier(usualIdentifier)
 			s.states("ZZBS", identifierOf(trusttest.AuthorityCode(shanghai, 2)))

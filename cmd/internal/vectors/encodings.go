@@ -22,30 +22,96 @@ func around(before, after string) edit {
 
 func jsonSyntax() []definition {
 	return []definition{
-		firstNational(accepted, "J1-white-space", "The payload and the envelope have white space around and between their tokens.",
-			around(" \t\r\n", "\n"), replace(`,"sequence":`, " ,\n \"sequence\" : "), inEnvelope(around("\n", " \r\n"))),
-		firstNational(accepted, "J1-escapes", "A text has escapes, among them a whole surrogate pair.", set("operator", literal(`"\u4e2d\/\ud840\udc00"`))),
-		firstNational(malformed, "J1-byte-order-mark", "The payload begins with a byte order mark.", around("\ufeff", "")),
-		firstNational(malformed, "J1-bad-utf8", "A text has an overlong UTF-8 sequence.", set("operator", literal("\"a\xc1\x81\""))),
+		firstNational(
+			accepted,
+			"J1-white-space",
+			"The payload and the envelope have white space around and between their tokens.",
+			around(" \t\r\n", "\n"),
+			replace(`,"sequence":`, " ,\n \"sequence\" : "),
+			inEnvelope(around("\n", " \r\n")),
+		),
+		firstNational(
+			accepted,
+			"J1-escapes",
+			"A text has escapes, among them a whole surrogate pair.",
+			set("operator", literal(`"\u4e2d\/\ud840\udc00"`)),
+		),
+		firstNational(
+			malformed,
+			"J1-byte-order-mark",
+			"The payload begins with a byte order mark.",
+			around("\ufeff", ""),
+		),
+		firstNational(
+			malformed,
+			"J1-bad-utf8",
+			"A text has an overlong UTF-8 sequence.",
+			set("operator", literal("\"a\xc1\x81\"")),
+		),
 		firstNational(malformed, "J1-half-surrogate", "A keyid that no key has is an escaped half of a surrogate pair.",
 			inEnvelope(set("signatures.2", literal(`{"keyid":"\ud840","sig":"AA=="}`)))),
 		firstNational(malformed, "J1-second-value", "A second value follows the payload's object.", around("", "{}")),
-		firstNational(malformed, "J1-form-feed", "A form feed, which is no white space of JSON, follows the envelope.", inEnvelope(around("", "\f"))),
+		firstNational(
+			malformed,
+			"J1-form-feed",
+			"A form feed, which is no white space of JSON, follows the envelope.",
+			inEnvelope(around("", "\f")),
+		),
 
 		firstHead(accepted, "J2-any-order", "The members of a head are in another order, and one name is escaped.",
 			drop("formatVersion"), set("formatVersion", 1), replace(`"epoch"`, `"\u0065poch"`)),
 		firstList(accepted, "J2-zero-allowed", "The optional lastTrustedIndex is 0, which its form allows.",
 			inAnchor("compromisedSince", start), inAnchor("lastTrustedIndex", 0)),
-		firstHead(malformed, "J2-unknown-member", "A head has a member that its table does not name.", set("note", "x")),
-		firstHead(malformed, "J2-unknown-inner-member", "The log state of a head has a further member.", set("log.note", "x")),
-		firstNational(malformed, "J2-unknown-envelope-member", "An envelope has a further member.", inEnvelope(set("note", "x"))),
-		firstNational(malformed, "J2-letter-case", "The name of a member has another letter case.", replace(`"operator"`, `"Operator"`)),
-		firstNational(malformed, "J2-duplicate", "A member occurs twice with the same value.", replace(`"threshold":2`, `"threshold":2,"threshold":2`)),
-		firstNational(malformed, "J2-duplicate-escaped", "A member occurs twice, once with an escaped name.", replace(`"threshold":2`, `"threshold":2,"\u0074hreshold":2`)),
-		firstNational(malformed, "J2-missing", "An entry lacks the required member peers, whose value may be empty.", drop("provinces.0.peers")),
+		firstHead(
+			malformed,
+			"J2-unknown-member",
+			"A head has a member that its table does not name.",
+			set("note", "x"),
+		),
+		firstHead(
+			malformed,
+			"J2-unknown-inner-member",
+			"The log state of a head has a further member.",
+			set("log.note", "x"),
+		),
+		firstNational(
+			malformed,
+			"J2-unknown-envelope-member",
+			"An envelope has a further member.",
+			inEnvelope(set("note", "x")),
+		),
+		firstNational(
+			malformed,
+			"J2-letter-case",
+			"The name of a member has another letter case.",
+			replace(`"operator"`, `"Operator"`),
+		),
+		firstNational(
+			malformed,
+			"J2-duplicate",
+			"A member occurs twice with the same value.",
+			replace(`"threshold":2`, `"threshold":2,"threshold":2`),
+		),
+		firstNational(
+			malformed,
+			"J2-duplicate-escaped",
+			"A member occurs twice, once with an escaped name.",
+			replace(`"threshold":2`, `"threshold":2,"\u0074hreshold":2`),
+		),
+		firstNational(
+			malformed,
+			"J2-missing",
+			"An entry lacks the required member peers, whose value may be empty.",
+			drop("provinces.0.peers"),
+		),
 		firstNational(malformed, "J2-null", "An optional member is null.", inEntry("clocks", literal("null"))),
 		firstNational(malformed, "J2-empty-string", "An optional reason is empty.", inEntry("reason", "")),
-		firstList(malformed, "J2-empty-array", "The optional completeTypes is empty.", set("completeTypes", literal("[]"))),
+		firstList(
+			malformed,
+			"J2-empty-array",
+			"The optional completeTypes is empty.",
+			set("completeTypes", literal("[]")),
+		),
 		firstList(malformed, "J2-zero", "The optional approvalAbove is 0.", set("approvalAbove", 0)),
 	}
 }
@@ -59,29 +125,108 @@ func jsonForms() []definition {
 		firstNational(malformed, "J3-fraction", "A number is 2.0.", set("threshold", literal("2.0"))),
 		firstNational(malformed, "J3-exponent", "A number is 6e1.", set("policy.skew", literal("6e1"))),
 		firstNational(malformed, "J3-true-for-number", "A number is true.", set("policy.skew", true)),
-		firstNational(accepted, "J3-base64", "Bytes have the characters + and /, and padding.", inEntry("caCertificate", "+/+/AQ==")),
-		firstNational(malformed, "J3-base64-url", "Bytes are in the alphabet for URLs.", inEntry("caCertificate", "-_-_AQ==")),
+		firstNational(
+			accepted,
+			"J3-base64",
+			"Bytes have the characters + and /, and padding.",
+			inEntry("caCertificate", "+/+/AQ=="),
+		),
+		firstNational(
+			malformed,
+			"J3-base64-url",
+			"Bytes are in the alphabet for URLs.",
+			inEntry("caCertificate", "-_-_AQ=="),
+		),
 		firstNational(malformed, "J3-base64-unpadded", "Bytes lack their padding.", inEntry("caCertificate", "AQ")),
-		firstNational(malformed, "J3-base64-unused-bits", "Bytes have unused bits that are not zero.", inEntry("caCertificate", "AR==")),
-		firstNational(malformed, "J3-base64-line-break", "Bytes have a line break.", inEntry("caCertificate", "AQID\nAQID")),
-		firstNational(accepted, "J3-earliest-time", "A time is the first second after 1970 began.", inEntry("since", "1970-01-01T00:00:01Z")),
-		firstNational(malformed, "J3-time-zero", "A time is 1970-01-01T00:00:00Z.", inEntry("since", "1970-01-01T00:00:00Z")),
-		firstNational(malformed, "J3-time-offset", "A time has an offset.", inEntry("since", "2026-01-01T08:00:00+08:00")),
-		firstNational(malformed, "J3-time-fraction", "A time has a fraction of a second.", inEntry("since", "2026-01-01T00:00:00.0Z")),
-		firstNational(malformed, "J3-no-such-day", "A time is on 29 February 2026.", inEntry("since", "2026-02-29T00:00:00Z")),
-		firstList(malformed, "J3-digest-upper-case", "A digest has upper-case digits.", set("subjectKeyDigest", strings.Repeat("AB", 32))),
-		firstList(malformed, "J3-digest-zero", "A digest is all zero.", set("subjectKeyDigest", strings.Repeat("00", 32))),
+		firstNational(
+			malformed,
+			"J3-base64-unused-bits",
+			"Bytes have unused bits that are not zero.",
+			inEntry("caCertificate", "AR=="),
+		),
+		firstNational(
+			malformed,
+			"J3-base64-line-break",
+			"Bytes have a line break.",
+			inEntry("caCertificate", "AQID\nAQID"),
+		),
+		firstNational(
+			accepted,
+			"J3-earliest-time",
+			"A time is the first second after 1970 began.",
+			inEntry("since", "1970-01-01T00:00:01Z"),
+		),
+		firstNational(
+			malformed,
+			"J3-time-zero",
+			"A time is 1970-01-01T00:00:00Z.",
+			inEntry("since", "1970-01-01T00:00:00Z"),
+		),
+		firstNational(
+			malformed,
+			"J3-time-offset",
+			"A time has an offset.",
+			inEntry("since", "2026-01-01T08:00:00+08:00"),
+		),
+		firstNational(
+			malformed,
+			"J3-time-fraction",
+			"A time has a fraction of a second.",
+			inEntry("since", "2026-01-01T00:00:00.0Z"),
+		),
+		firstNational(
+			malformed,
+			"J3-no-such-day",
+			"A time is on 29 February 2026.",
+			inEntry("since", "2026-02-29T00:00:00Z"),
+		),
+		firstList(
+			malformed,
+			"J3-digest-upper-case",
+			"A digest has upper-case digits.",
+			set("subjectKeyDigest", strings.Repeat("AB", 32)),
+		),
+		firstList(
+			malformed,
+			"J3-digest-zero",
+			"A digest is all zero.",
+			set("subjectKeyDigest", strings.Repeat("00", 32)),
+		),
 		firstHead(malformed, "J3-province", "A province code does not end in 0000.", set("province", "310100")),
-		firstList(accepted, "J3-longest-type", "A type has 128 characters.", inAnchor("credentialTypes.1", strings.Repeat("T", 128))),
+		firstList(
+			accepted,
+			"J3-longest-type",
+			"A type has 128 characters.",
+			inAnchor("credentialTypes.1", strings.Repeat("T", 128)),
+		),
 		firstList(malformed, "J3-type-with-star", "A type has a star.", inAnchor("credentialTypes.1", "111*")),
 		firstNational(malformed, "J3-pattern", "A pattern has its star in the middle.", inEntry("types.1", "11*01")),
-		firstNational(accepted, "J3-longest-text", "A text has 128 characters of four bytes each.", set("operator", strings.Repeat("𠀀", 128))),
-		firstNational(malformed, "J3-text-too-long", "A text has 129 characters.", set("operator", strings.Repeat("a", 129))),
+		firstNational(
+			accepted,
+			"J3-longest-text",
+			"A text has 128 characters of four bytes each.",
+			set("operator", strings.Repeat("𠀀", 128)),
+		),
+		firstNational(
+			malformed,
+			"J3-text-too-long",
+			"A text has 129 characters.",
+			set("operator", strings.Repeat("a", 129)),
+		),
 
-		firstNational(accepted, "J4-allowed", "A text has inner spaces, the neighbours of excluded ranges, and an unassigned code point.",
-			set("operator", "a b\u3000c\u00a1\u2010\uf900\U0003fffd\U000e0100")),
+		firstNational(
+			accepted,
+			"J4-allowed",
+			"A text has inner spaces, the neighbours of excluded ranges, and an unassigned code point.",
+			set("operator", "a b\u3000c\u00a1\u2010\uf900\U0003fffd\U000e0100"),
+		),
 		firstNational(malformed, "J4-leading-space", "A text begins with U+0020.", set("operator", " coordinator")),
-		firstNational(malformed, "J4-trailing-ideographic-space", "A text ends with U+3000.", inEntry("nameZh", "上海\u3000")),
+		firstNational(
+			malformed,
+			"J4-trailing-ideographic-space",
+			"A text ends with U+3000.",
+			inEntry("nameZh", "上海\u3000"),
+		),
 		firstNational(malformed, "J4-direction-mark", "A text has U+202E.", set("operator", "a\u202eb")),
 		firstNational(malformed, "J4-private-use", "A text has U+E000.", set("operator", "a\ue000b")),
 		firstList(malformed, "J4-hangul-filler", "An anchor's name has U+3164.", inAnchor("name", "公安\u3164局")),
@@ -93,18 +238,38 @@ func addresses() []definition {
 	peer := func(id string, addrs ...string) edit { return inEntry("peers.0", national.Peer{ID: id, Addrs: addrs}) }
 	longest := "https://example.cn/" + strings.Repeat("a", 493)
 	return []definition{
-		firstList(accepted, "J5-addresses", "Addresses have each kind of host, the highest port, a query and the greatest length.",
-			point("https://a-1.example.cn:65535/a%2Fb?c=d&e", "https://192.0.2.255", "https://[2001:db8::1]:8443/", longest)),
+		firstList(
+			accepted,
+			"J5-addresses",
+			"Addresses have each kind of host, the highest port, a query and the greatest length.",
+			point("https://a-1.example.cn:65535/a%2Fb?c=d&e",
+				"https://192.0.2.255", "https://[2001:db8::1]:8443/", longest),
+		),
 		firstList(malformed, "J5-too-long", "An address has 513 bytes.", point(longest+"a")),
 		firstList(malformed, "J5-http", "An address has the scheme http.", point("http://example.cn")),
 		firstList(malformed, "J5-user", "An address has a user.", point("https://user@example.cn")),
 		firstList(malformed, "J5-fragment", "An address has a fragment.", point("https://example.cn/#a")),
 		firstList(malformed, "J5-numeric-label", "The last label of a host is numeric.", point("https://192.0.2.256")),
 		firstList(malformed, "J5-port", "A port is 65,536.", point("https://example.cn:65536")),
-		firstList(malformed, "J5-ipv4-in-ipv6", "An IPv6 address has an IPv4 part.", point("https://[::ffff:192.0.2.1]")),
-		firstNational(accepted, "J5-peer", "A peer has an id and a multiaddress.", peer("12D3KooWExample", "/ip4/192.0.2.1/tcp/4001")),
+		firstList(
+			malformed,
+			"J5-ipv4-in-ipv6",
+			"An IPv6 address has an IPv4 part.",
+			point("https://[::ffff:192.0.2.1]"),
+		),
+		firstNational(
+			accepted,
+			"J5-peer",
+			"A peer has an id and a multiaddress.",
+			peer("12D3KooWExample", "/ip4/192.0.2.1/tcp/4001"),
+		),
 		firstNational(malformed, "J5-peer-id", "A peer id has a hyphen.", peer("12D3-KooW")),
-		firstNational(malformed, "J5-peer-in-address", "A multiaddress contains /p2p/.", peer("12D3KooWExample", "/ip4/192.0.2.1/tcp/4001/p2p/12D3KooWExample")),
+		firstNational(
+			malformed,
+			"J5-peer-in-address",
+			"A multiaddress contains /p2p/.",
+			peer("12D3KooWExample", "/ip4/192.0.2.1/tcp/4001/p2p/12D3KooWExample"),
+		),
 	}
 }
 
@@ -128,8 +293,18 @@ func cborEncoding() []definition {
 		return encoded(func(payload []byte) []byte { return replaced(payload, old, with) })
 	}
 	return []definition{
-		firstBatch(accepted, "J6-deterministic", "A batch with a reason in Chinese is in the deterministic encoding.", func(b *batchDraft) { b.event(0)[6] = "吊销" }),
-		firstBatch(malformed, "J6-long-integer", "The number of a batch is not in its shortest form.", swap("\x04\x01\x05", "\x04\x18\x01\x05")),
+		firstBatch(
+			accepted,
+			"J6-deterministic",
+			"A batch with a reason in Chinese is in the deterministic encoding.",
+			func(b *batchDraft) { b.event(0)[6] = "吊销" },
+		),
+		firstBatch(
+			malformed,
+			"J6-long-integer",
+			"The number of a batch is not in its shortest form.",
+			swap("\x04\x01\x05", "\x04\x18\x01\x05"),
+		),
 		firstBatch(malformed, "J6-indefinite-length", "The map of a batch has an indefinite length.",
 			encoded(func(payload []byte) []byte { return slices.Concat([]byte{0xbf}, payload[1:], []byte{0xff}) })),
 		firstBatch(malformed, "J6-key-order", "Key 6 of a batch comes before key 4.", func(b *batchDraft) {
@@ -140,10 +315,19 @@ func cborEncoding() []definition {
 			}
 		}),
 		firstBatch(malformed, "J6-tag", "The time of a batch has the tag 1.", swap("\x04\x01\x05", "\x04\x01\x05\xc1")),
-		firstBatch(malformed, "J6-trailing-byte", "A byte follows the map of a batch.", encoded(func(payload []byte) []byte { return append(payload, 0) })),
+		firstBatch(
+			malformed,
+			"J6-trailing-byte",
+			"A byte follows the map of a batch.",
+			encoded(func(payload []byte) []byte { return append(payload, 0) }),
+		),
 		firstBatch(malformed, "J6-unknown-key", "An event has the key 12.", func(b *batchDraft) { b.event(0)[12] = 1 }),
-		firstBatch(malformed, "J6-bad-utf8", "The reason of an event is not UTF-8.", func(b *batchDraft) { b.event(0)[6] = "a\xff" }),
-		firstBatch(malformed, "J6-optional-zero", "The optional expiry of an event is 0.", func(b *batchDraft) { b.event(0)[5] = 0 }),
+		firstBatch(malformed, "J6-bad-utf8", "The reason of an event is not UTF-8.", func(b *batchDraft) {
+			b.event(0)[6] = "a\xff"
+		}),
+		firstBatch(malformed, "J6-optional-zero", "The optional expiry of an event is 0.", func(b *batchDraft) {
+			b.event(0)[5] = 0
+		}),
 	}
 }
 
@@ -152,10 +336,22 @@ func versions() []definition {
 	later := all(set("formatVersion", 2), set("later", literal(`[null,-1.5]`)))
 	return []definition{
 		firstBatch(accepted, "J7-version-1", "Both lists, the head and a batch have version 1.", func(*batchDraft) {}),
-		firstNational(unsupported, "J7-later-national-list", "A national list has version 2 and an unknown member.", later),
+		firstNational(
+			unsupported,
+			"J7-later-national-list",
+			"A national list has version 2 and an unknown member.",
+			later,
+		),
 		firstList(unsupported, "J7-later-trust-list", "A trust list has version 2 and an unknown member.", later),
-		firstHead(unsupported, "J7-later-head", "A head has version 2, which follows an unknown member, and lacks its log.",
-			later, drop("log"), drop("formatVersion"), set("formatVersion", 2)),
+		firstHead(
+			unsupported,
+			"J7-later-head",
+			"A head has version 2, which follows an unknown member, and lacks its log.",
+			later,
+			drop("log"),
+			drop("formatVersion"),
+			set("formatVersion", 2),
+		),
 		firstBatch(unsupported, "J7-later-batch", "A batch has version 2 and an unknown key.", func(b *batchDraft) {
 			b.payload[uint64(1)] = 2
 			b.payload[9] = "x"
@@ -166,7 +362,9 @@ func versions() []definition {
 			w.wantStanding("fresh")
 		}),
 		firstNational(malformed, "J7-zero", "A national list has version 0.", set("formatVersion", 0)),
-		firstBatch(malformed, "J7-zero-in-batch", "A batch has version 0.", func(b *batchDraft) { b.payload[uint64(1)] = 0 }),
+		firstBatch(malformed, "J7-zero-in-batch", "A batch has version 0.", func(b *batchDraft) {
+			b.payload[uint64(1)] = 0
+		}),
 	}
 }
 
@@ -183,14 +381,33 @@ func extensions() []definition {
 	}
 	return []definition{
 		firstNational(accepted, "J8-eight", "A national list has 8 extensions.", set("extensions", numbered(8))),
-		firstList(accepted, "J8-longest-name", "A trust list has an extension whose name has 64 characters.", one(strings.Repeat("a.-9", 16), 1)),
+		firstList(
+			accepted,
+			"J8-longest-name",
+			"A trust list has an extension whose name has 64 characters.",
+			one(strings.Repeat("a.-9", 16), 1),
+		),
 		firstHead(accepted, "J8-longest-value", "A head has an extension of 512 bytes.", one("a", 512)),
-		firstBatch(accepted, "J8-batch", "A batch with extensions counts.", func(b *batchDraft) { b.payload[8] = map[string][]byte{"b": {1}, "aa": {2}} }),
+		firstBatch(accepted, "J8-batch", "A batch with extensions counts.", func(b *batchDraft) {
+			b.payload[8] = map[string][]byte{"b": {1}, "aa": {2}}
+		}),
 		firstNational(malformed, "J8-nine", "A national list has 9 extensions.", set("extensions", numbered(9))),
-		firstNational(malformed, "J8-none", "The extensions of a national list are empty.", set("extensions", numbered(0))),
+		firstNational(
+			malformed,
+			"J8-none",
+			"The extensions of a national list are empty.",
+			set("extensions", numbered(0)),
+		),
 		firstNational(malformed, "J8-upper-case", "The name of an extension has an upper-case letter.", one("A", 1)),
-		firstList(malformed, "J8-name-too-long", "The name of an extension has 65 characters.", one(strings.Repeat("a", 65), 1)),
+		firstList(
+			malformed,
+			"J8-name-too-long",
+			"The name of an extension has 65 characters.",
+			one(strings.Repeat("a", 65), 1),
+		),
 		firstHead(malformed, "J8-value-too-long", "An extension has 513 bytes.", one("a", 513)),
-		firstBatch(malformed, "J8-empty-value", "An extension of a batch has no bytes.", func(b *batchDraft) { b.payload[8] = map[string][]byte{"a": {}} }),
+		firstBatch(malformed, "J8-empty-value", "An extension of a batch has no bytes.", func(b *batchDraft) {
+			b.payload[8] = map[string][]byte{"a": {}}
+		}),
 	}
 }

@@ -30,22 +30,53 @@ func contradictingHeads() []definition {
 		return after(trust.Equivocation, name, description, "equivocating", func(*world) edit { return all(edits...) })
 	}
 	return []definition{
-		after(accepted, "E1-consistent", "The next head pins the same trust list and log.", "fresh", func(*world) edit { return all() }),
-		contradicting("E1-same-sequence", "Another head has the accepted sequence.", set("sequence", 2), set("issued", start+1)),
-		after(trust.Equivocation, "E1-lower-version", "The next head pins the former trust list.", "equivocating", func(w *world) edit {
-			return set("trustList", w.Heads[0].TrustList)
+		after(accepted, "E1-consistent", "The next head pins the same trust list and log.", "fresh", func(*world) edit {
+			return all()
 		}),
+		contradicting(
+			"E1-same-sequence",
+			"Another head has the accepted sequence.",
+			set("sequence", 2),
+			set("issued", start+1),
+		),
+		after(
+			trust.Equivocation,
+			"E1-lower-version",
+			"The next head pins the former trust list.",
+			"equivocating",
+			func(w *world) edit {
+				return set("trustList", w.Heads[0].TrustList)
+			},
+		),
 		contradicting("E1-smaller-log", "The next head pins a smaller log.", set("log", emptyLog)),
-		contradicting("E1-other-list", "The next head pins another trust list of the same version.", set("trustList.digest", someDigest)),
-		contradicting("E1-other-root", "The next head pins another root at the same size.", set("log.root", someDigest)),
-		contradicting("E1-earlier-with-larger-log", "A head with a lower sequence pins a larger log.", set("sequence", 1), set("log.size", 2), set("log.root", someDigest)),
-		refused("E1-further-head", "After an equivocation, a head that continues the accepted one is refused.", func(w *world) {
-			w.begin()
-			w.head(trust.Equivocation, set("sequence", 1), set("issued", start+1))
-			w.logAt(start, statuslog.StatusValid)
-			w.head(trust.Equivocation)
-			w.wantStanding("equivocating")
-		}),
+		contradicting(
+			"E1-other-list",
+			"The next head pins another trust list of the same version.",
+			set("trustList.digest", someDigest),
+		),
+		contradicting(
+			"E1-other-root",
+			"The next head pins another root at the same size.",
+			set("log.root", someDigest),
+		),
+		contradicting(
+			"E1-earlier-with-larger-log",
+			"A head with a lower sequence pins a larger log.",
+			set("sequence", 1),
+			set("log.size", 2),
+			set("log.root", someDigest),
+		),
+		refused(
+			"E1-further-head",
+			"After an equivocation, a head that continues the accepted one is refused.",
+			func(w *world) {
+				w.begin()
+				w.head(trust.Equivocation, set("sequence", 1), set("issued", start+1))
+				w.logAt(start, statuslog.StatusValid)
+				w.head(trust.Equivocation)
+				w.wantStanding("equivocating")
+			},
+		),
 	}
 }
 
@@ -56,7 +87,12 @@ func (w *world) evidence(expect trust.RefusalCode, proofs []evidence.Proof, edit
 
 // twoHeads returns the proof of two next heads. edits apply to the second, which is issued a second later.
 func (w *world) twoHeads(edits ...edit) evidence.Proof {
-	return evidence.Proof{Kind: evidence.Heads, Province: shanghai, A: w.signHead().raw, B: w.signHead(set("issued", start+1), all(edits...)).raw}
+	return evidence.Proof{
+		Kind:     evidence.Heads,
+		Province: shanghai,
+		A:        w.signHead().raw,
+		B:        w.signHead(set("issued", start+1), all(edits...)).raw,
+	}
 }
 
 // twoLogs returns the proof that a log of two leaves and one of three differ at index 1. Their heads do not contradict each other.
@@ -76,7 +112,12 @@ func (w *world) twoLogs() evidence.Proof {
 }
 
 // proving offers the usual data, and then an evidence file with one proof about the province. A proof that holds meets its rule.
-func proving(code trust.RefusalCode, name, description string, proof func(*world) evidence.Proof, edits ...edit) definition {
+func proving(
+	code trust.RefusalCode,
+	name, description string,
+	proof func(*world) evidence.Proof,
+	edits ...edit,
+) definition {
 	return expecting(code, name, description, func(w *world) {
 		w.begin()
 		w.evidence(code, []evidence.Proof{proof(w)}, edits...)
@@ -105,8 +146,20 @@ func evidenceFiles() []definition {
 		padded(accepted, "E2-largest", "A file without proofs has 32 MiB.", 32<<20),
 		padded(trust.TooLarge, "E2-too-large", "A file has one byte more than 32 MiB.", 32<<20+1),
 		proving(malformed, "E2-kind", "A proof has an unknown kind.", ofHeads(), set("proofs.0.kind", "lists")),
-		proving(malformed, "E2-province-missing", "A proof of heads has no province.", ofHeads(), drop("proofs.0.province")),
-		proving(malformed, "E2-fork-missing", "A proof of leaves has no fork.", ofHeads(), set("proofs.0.kind", "leaves")),
+		proving(
+			malformed,
+			"E2-province-missing",
+			"A proof of heads has no province.",
+			ofHeads(),
+			drop("proofs.0.province"),
+		),
+		proving(
+			malformed,
+			"E2-fork-missing",
+			"A proof of leaves has no fork.",
+			ofHeads(),
+			set("proofs.0.kind", "leaves"),
+		),
 		proving(malformed, "E2-fork-with-heads", "A proof of heads has a fork.", func(w *world) evidence.Proof {
 			p := w.twoHeads()
 			p.Fork = w.twoLogs().Fork
@@ -120,18 +173,44 @@ func proofs() []definition {
 	lists := func(code trust.RefusalCode, name, description string, edits ...edit) definition {
 		return expecting(code, name, description, func(w *world) {
 			w.begin()
-			w.evidence(code, []evidence.Proof{{Kind: evidence.NationalLists, A: w.signNational().raw, B: w.signNational(edits...).raw}})
+			w.evidence(code, []evidence.Proof{{
+				Kind: evidence.NationalLists,
+				A:    w.signNational().raw,
+				B:    w.signNational(edits...).raw,
+			}})
 			w.wantAnchor(anchorID, vector.Counts, "")
 		})
 	}
 	other := set("operator", "another")
 	return []definition{
 		proving(accepted, "E3-heads", "Two heads have the same sequence.", ofHeads()),
-		proving(malformed, "E3-consistent-heads", "Two heads do not contradict each other.", ofHeads(set("sequence", 3))),
-		proving(trust.UnknownKey, "E3-unknown-key", "No head key has signed the second head.", ofHeads(signedBy(key("other")))),
+		proving(
+			malformed,
+			"E3-consistent-heads",
+			"Two heads do not contradict each other.",
+			ofHeads(set("sequence", 3)),
+		),
+		proving(
+			trust.UnknownKey,
+			"E3-unknown-key",
+			"No head key has signed the second head.",
+			ofHeads(signedBy(key("other"))),
+		),
 		proving(accepted, "E3-leaves", "Two logs of different sizes have different leaves at one index.", twoLogs),
-		proving(trust.RootMismatch, "E3-wrong-path", "The path of the second leaf does not give its head's root.", twoLogs, set("proofs.0.fork.b.path.1", someDigest)),
-		proving(malformed, "E3-short-path", "The path of the second leaf lacks a digest.", twoLogs, drop("proofs.0.fork.b.path.1")),
+		proving(
+			trust.RootMismatch,
+			"E3-wrong-path",
+			"The path of the second leaf does not give its head's root.",
+			twoLogs,
+			set("proofs.0.fork.b.path.1", someDigest),
+		),
+		proving(
+			malformed,
+			"E3-short-path",
+			"The path of the second leaf lacks a digest.",
+			twoLogs,
+			drop("proofs.0.fork.b.path.1"),
+		),
 		proving(malformed, "E3-same-leaf", "Both sides of a fork have the same leaf.", func(w *world) evidence.Proof {
 			p := w.twoLogs()
 			p.B = p.A
@@ -153,6 +232,13 @@ func proofs() []definition {
 		}),
 		lists(accepted, "E3-national-lists", "Two national lists 2 meet the thresholds.", other),
 		lists(malformed, "E3-same-national-list", "Two envelopes have the same national list.", signedByNational(1, 2)),
-		lists(trust.ThresholdMissed, "E3-unsigned-national-list", "The second national list misses the threshold of the list before the fork.", other, newKeys(), signedBy(key("new"))),
+		lists(
+			trust.ThresholdMissed,
+			"E3-unsigned-national-list",
+			"The second national list misses the threshold of the list before the fork.",
+			other,
+			newKeys(),
+			signedBy(key("new")),
+		),
 	}
 }

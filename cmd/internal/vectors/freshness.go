@@ -63,12 +63,22 @@ func unavailableData() []definition {
 			w.national(accepted)
 			w.wantUnavailable()
 		}),
-		refused("F1-list-key-dropped", "A national list replaces the key that signed the trust list, so even a revocation cannot be read.", func(w *world) {
-			w.log(event(isRevoked, start))
-			w.begin()
-			w.national(accepted, set("provinces.0.listKeys.0", must(national.NewKey(key("new list key"), national.RoleList, shanghai))))
-			w.wantUnavailable()
-		}),
+		refused(
+			"F1-list-key-dropped",
+			"A national list replaces the key that signed the trust list, so even a revocation cannot be read.",
+			func(w *world) {
+				w.log(event(isRevoked, start))
+				w.begin()
+				w.national(
+					accepted,
+					set(
+						"provinces.0.listKeys.0",
+						must(national.NewKey(key("new list key"), national.RoleList, shanghai)),
+					),
+				)
+				w.wantUnavailable()
+			},
+		),
 		refused("F1-earlier-epoch", "The reader has only a head of the former epoch.", func(w *world) {
 			w.begin()
 			w.restartLog()
@@ -93,22 +103,56 @@ func agesOfData() []definition {
 	return []definition{
 		passes("F2-head-fresh", "The head is exactly maxHeadAge old.", after(usualMaxHeadAge, "fresh", nil, nil)),
 		passes("F2-lists-fresh", "Now is the nextUpdate of both lists.", after(100, "fresh", due, due)),
-		passes("F2-own-clocks", "The head is exactly as old as the entry's own maxHeadAge.", after(600, "fresh", ownClocks, nil)),
-		refused("F2-head-stale", "The head is a second older than maxHeadAge.", after(usualMaxHeadAge+1, "stale", nil, nil)),
-		refused("F2-end-of-grace", "It is the last second of the head's grace.", after(usualMaxHeadAge+usualGrace, "stale", nil, nil)),
-		refused("F2-head-expired", "It is a second after the head's grace.", after(usualMaxHeadAge+usualGrace+1, "expired", nil, nil)),
-		refused("F2-trust-list-stale", "It is a second after the trust list's nextUpdate.", after(101, "stale", nil, due)),
-		refused("F2-national-list-stale", "It is a second after the national list's nextUpdate.", after(101, "stale", due, nil)),
-		refused("F2-own-grace", "The trust list is a second late, and the entry's own grace is 0.", after(101, "expired", ownClocks, due)),
-		refused("F2-grace-of-policy", "The national list is a second late, and the entry's own grace of 0 does not apply to it.",
-			after(101, "stale", slices.Concat(ownClocks, due), nil)),
-		refused("F2-withdrawn", "The last head of a withdrawn province does not expire, so a suspension in its log still makes a licence invalid.",
+		passes(
+			"F2-own-clocks",
+			"The head is exactly as old as the entry's own maxHeadAge.",
+			after(600, "fresh", ownClocks, nil),
+		),
+		refused(
+			"F2-head-stale",
+			"The head is a second older than maxHeadAge.",
+			after(usualMaxHeadAge+1, "stale", nil, nil),
+		),
+		refused(
+			"F2-end-of-grace",
+			"It is the last second of the head's grace.",
+			after(usualMaxHeadAge+usualGrace, "stale", nil, nil),
+		),
+		refused(
+			"F2-head-expired",
+			"It is a second after the head's grace.",
+			after(usualMaxHeadAge+usualGrace+1, "expired", nil, nil),
+		),
+		refused(
+			"F2-trust-list-stale",
+			"It is a second after the trust list's nextUpdate.",
+			after(101, "stale", nil, due),
+		),
+		refused(
+			"F2-national-list-stale",
+			"It is a second after the national list's nextUpdate.",
+			after(101, "stale", due, nil),
+		),
+		refused(
+			"F2-own-grace",
+			"The trust list is a second late, and the entry's own grace is 0.",
+			after(101, "expired", ownClocks, due),
+		),
+		refused(
+			"F2-grace-of-policy",
+			"The national list is a second late, and the entry's own grace of 0 does not apply to it.",
+			after(101, "stale", slices.Concat(ownClocks, due), nil),
+		),
+		refused(
+			"F2-withdrawn",
+			"The last head of a withdrawn province does not expire, so a suspension in its log still makes a licence invalid.",
 			shown("invalid", "credential-suspended", func(s *showing) {
 				s.log(event(isSuspended, start))
 				s.publish()
 				s.changeMembership(national.Withdrawn, start)
 				s.clock += 2 * day
-			})),
+			}),
+		),
 	}
 }
 
@@ -139,23 +183,56 @@ func staleCauses() []definition {
 		}
 	}
 	return []definition{
-		passes("F3-one-of-two", "Only the other of two provinces names a higher national list.", among(2, "fresh", nil, "a")),
-		passes("F3-two-of-six", "Exactly a third of the provinces name a higher national list.", among(6, "fresh", nil, "a", "a")),
-		passes("F3-different-digests", "Two of three provinces name different higher national lists.", among(3, "fresh", nil, "a", "b")),
-		passes("F3-witness-equivocated", "Two of three provinces name a higher national list, but one of them has equivocated.",
-			among(3, "fresh", (*province).contradictHead, "a", "a")),
-		refused("F3-two-of-five", "Two of five provinces name one higher national list, which makes a third province stale.", among(5, "stale", nil, "a", "a")),
-		refused("F3-own-head", "The province's own head names a higher national list.", standsAs("stale", func(w *world) { w.head(accepted, namesHigherList("a")) })),
+		passes(
+			"F3-one-of-two",
+			"Only the other of two provinces names a higher national list.",
+			among(2, "fresh", nil, "a"),
+		),
+		passes(
+			"F3-two-of-six",
+			"Exactly a third of the provinces name a higher national list.",
+			among(6, "fresh", nil, "a", "a"),
+		),
+		passes(
+			"F3-different-digests",
+			"Two of three provinces name different higher national lists.",
+			among(3, "fresh", nil, "a", "b"),
+		),
+		passes(
+			"F3-witness-equivocated",
+			"Two of three provinces name a higher national list, but one of them has equivocated.",
+			among(3, "fresh", (*province).contradictHead, "a", "a"),
+		),
+		refused(
+			"F3-two-of-five",
+			"Two of five provinces name one higher national list, which makes a third province stale.",
+			among(5, "stale", nil, "a", "a"),
+		),
+		refused(
+			"F3-own-head",
+			"The province's own head names a higher national list.",
+			standsAs("stale", func(w *world) { w.head(accepted, namesHigherList("a")) }),
+		),
 		refused("F3-contested", "The national list is contested.", standsAs("stale", (*world).contestNational)),
-		refused("F3-equivocating", "The province has equivocated, and its head has expired.", standsAs("equivocating", func(w *world) {
-			w.contradictHead()
-			w.clock += 2 * day
+		refused(
+			"F3-equivocating",
+			"The province has equivocated, and its head has expired.",
+			standsAs("equivocating", func(w *world) {
+				w.contradictHead()
+				w.clock += 2 * day
+			}),
+		),
+		refused(
+			"F3-suspended",
+			"The province has equivocated, and is suspended.",
+			standsAs("suspended", func(w *world) {
+				w.contradictHead()
+				w.changeMembership(national.Suspended, start)
+			}),
+		),
+		refused("F3-withdrawn", "The province is withdrawn.", standsAs("withdrawn", func(w *world) {
+			w.changeMembership(national.Withdrawn, start)
 		})),
-		refused("F3-suspended", "The province has equivocated, and is suspended.", standsAs("suspended", func(w *world) {
-			w.contradictHead()
-			w.changeMembership(national.Suspended, start)
-		})),
-		refused("F3-withdrawn", "The province is withdrawn.", standsAs("withdrawn", func(w *world) { w.changeMembership(national.Withdrawn, start) })),
 	}
 }
 
@@ -167,13 +244,17 @@ func versionsInForce() []definition {
 			w.head(accepted)
 			w.wantStanding("fresh")
 		}),
-		refused("F4-version-2", "A national list puts version 2 in force. The reader accepts it, but no further head or list.", func(w *world) {
-			w.begin()
-			w.national(accepted, set("policy.formatVersion", 2))
-			w.head(trust.NotReady)
-			w.national(trust.NotReady)
-			w.wantUnavailable()
-		}),
+		refused(
+			"F4-version-2",
+			"A national list puts version 2 in force. The reader accepts it, but no further head or list.",
+			func(w *world) {
+				w.begin()
+				w.national(accepted, set("policy.formatVersion", 2))
+				w.head(trust.NotReady)
+				w.national(trust.NotReady)
+				w.wantUnavailable()
+			},
+		),
 	}
 }
 
@@ -187,34 +268,54 @@ func issuerHeartbeats() []definition {
 		s.anchor().StatusCoverage.Interval = 60
 	}
 	return []definition{
-		passes("F5-in-time", "The latest heartbeat is exactly one interval before the head, and longer before now.", shownValid(func(s *showing) {
-			s.confirms(60, start-day, start-60)
-			s.publish()
-			s.clock += usualMaxHeadAge
-		})),
-		passes("F5-order", "The entries are in the order of the authorities' codes, and the other authority has no times.", shownValid(func(s *showing) {
-			withSecond(s)
-			s.heartbeats = slices.Concat([]byte{0}, heartbeatEntry(start-day, start))
-		})),
+		passes(
+			"F5-in-time",
+			"The latest heartbeat is exactly one interval before the head, and longer before now.",
+			shownValid(func(s *showing) {
+				s.confirms(60, start-day, start-60)
+				s.publish()
+				s.clock += usualMaxHeadAge
+			}),
+		),
+		passes(
+			"F5-order",
+			"The entries are in the order of the authorities' codes, and the other authority has no times.",
+			shownValid(func(s *showing) {
+				withSecond(s)
+				s.heartbeats = slices.Concat([]byte{0}, heartbeatEntry(start-day, start))
+			}),
+		),
 		refused("F5-overdue", "The latest heartbeat is a second more than one interval before the head.",
 			shownUnknown(overdue, func(s *showing) { s.confirms(60, start-day, start-61) })),
 		refused("F5-no-times", "The authority's entry is 0.", shownUnknown(overdue, func(s *showing) {
 			s.anchor().StatusCoverage.Interval = 60
 			s.heartbeats = []byte{0}
 		})),
-		refused("F5-too-few-entries", "Two authorities have an interval, and the head has one entry.", shownUnknown(overdue, func(s *showing) {
-			withSecond(s)
-			s.heartbeats = heartbeatEntry(start-day, start)
-		})),
-		refused("F5-too-many-entries", "One authority has an interval, and the head has two entries.", shownUnknown(overdue, func(s *showing) {
-			s.confirms(60, start-day, start)
-			s.heartbeats = slices.Repeat(s.heartbeats, 2)
-		})),
-		refused("F5-shortest-interval", "A withdrawn anchor of the authority has a shorter interval, by which it is overdue.", shownUnknown(overdue, func(s *showing) {
-			s.confirms(3600, start-day, start-61)
-			a := s.addAnchor("police-old", usualAuthority, s.certify(s.Root, "former signer"))
-			a.Status = "withdrawn"
-			a.StatusCoverage.Interval = 60
-		})),
+		refused(
+			"F5-too-few-entries",
+			"Two authorities have an interval, and the head has one entry.",
+			shownUnknown(overdue, func(s *showing) {
+				withSecond(s)
+				s.heartbeats = heartbeatEntry(start-day, start)
+			}),
+		),
+		refused(
+			"F5-too-many-entries",
+			"One authority has an interval, and the head has two entries.",
+			shownUnknown(overdue, func(s *showing) {
+				s.confirms(60, start-day, start)
+				s.heartbeats = slices.Repeat(s.heartbeats, 2)
+			}),
+		),
+		refused(
+			"F5-shortest-interval",
+			"A withdrawn anchor of the authority has a shorter interval, by which it is overdue.",
+			shownUnknown(overdue, func(s *showing) {
+				s.confirms(3600, start-day, start-61)
+				a := s.addAnchor("police-old", usualAuthority, s.certify(s.Root, "former signer"))
+				a.Status = "withdrawn"
+				a.StatusCoverage.Interval = 60
+			}),
+		),
 	}
 }

@@ -46,14 +46,39 @@ func headForms() []definition {
 		return set("heartbeats", b)
 	}
 	return []definition{
-		firstHead(accepted, "H1-heartbeats", "A head has an empty entry, one of its own time, and one of the first second after 1970 began.", heartbeats(0, 1, 0, start, start-1)),
+		firstHead(
+			accepted,
+			"H1-heartbeats",
+			"A head has an empty entry, one of its own time, and one of the first second after 1970 began.",
+			heartbeats(0, 1, 0, start, start-1),
+		),
 		firstHead(accepted, "H1-most-heartbeats", "A head has 2,048 entries.", set("heartbeats", make([]byte, 2048))),
-		firstHead(malformed, "H1-too-many-heartbeats", "A head has 2,049 entries.", set("heartbeats", make([]byte, 2049))),
-		firstHead(malformed, "H1-heartbeat-in-1970", "The first heartbeat of an entry is at 1970-01-01T00:00:00Z.", heartbeats(1, start)),
+		firstHead(
+			malformed,
+			"H1-too-many-heartbeats",
+			"A head has 2,049 entries.",
+			set("heartbeats", make([]byte, 2049)),
+		),
+		firstHead(
+			malformed,
+			"H1-heartbeat-in-1970",
+			"The first heartbeat of an entry is at 1970-01-01T00:00:00Z.",
+			heartbeats(1, start),
+		),
 		firstHead(malformed, "H1-half-an-entry", "The last entry lacks its second number.", heartbeats(1)),
-		firstHead(malformed, "H1-long-number", "A number of the heartbeats is not in its shortest form.", set("heartbeats", []byte{0x81, 0, 0})),
+		firstHead(
+			malformed,
+			"H1-long-number",
+			"A number of the heartbeats is not in its shortest form.",
+			set("heartbeats", []byte{0x81, 0, 0}),
+		),
 		firstHead(malformed, "H1-sequence-zero", "A head has the sequence 0.", set("sequence", 0)),
-		firstHead(contradiction, "H1-empty-log", "A log of size 0 has another root than that of no leaves.", set("log.root", someDigest)),
+		firstHead(
+			contradiction,
+			"H1-empty-log",
+			"A log of size 0 has another root than that of no leaves.",
+			set("log.root", someDigest),
+		),
 	}
 }
 
@@ -76,23 +101,41 @@ func headSignatures() []definition {
 			z.head(trust.UnknownProvince)
 			z.wantUnavailable()
 		}),
-		firstHead(trust.ForeignProvince, "H2-other-province", "A head under the province's key names another province.", set("province", zhejiang)),
-		firstHead(trust.BadSignature, "H2-altered", "A head was altered after it was signed.", afterSigning(func(e *dsse.Envelope) {
-			e.Payload = replaced(e.Payload, `"sequence":1`, `"sequence":2`)
-		})),
+		firstHead(
+			trust.ForeignProvince,
+			"H2-other-province",
+			"A head under the province's key names another province.",
+			set("province", zhejiang),
+		),
+		firstHead(
+			trust.BadSignature,
+			"H2-altered",
+			"A head was altered after it was signed.",
+			afterSigning(func(e *dsse.Envelope) {
+				e.Payload = replaced(e.Payload, `"sequence":1`, `"sequence":2`)
+			}),
+		),
 		refused("H2-list-key", "The province's list key has signed a head.", func(w *world) {
 			w.national(accepted)
 			w.head(trust.UnknownKey, signedBy(w.ListKey()))
 			w.wantUnavailable()
 		}),
 		refused("H2-retired-key", "A retired head key has signed a head before its until.", func(w *world) {
-			w.national(accepted, inEntry("retiredHeadKeys", []national.RetiredKey{{Key: key("other").Public(), Until: start + day}}))
+			w.national(accepted, inEntry("retiredHeadKeys", []national.RetiredKey{{
+				Key:   key("other").Public(),
+				Until: start + day,
+			}}))
 			w.head(trust.UnknownKey, signedBy(key("other")))
 			w.wantUnavailable()
 		}),
 
 		firstHead(accepted, "H3-at-skew", "A head was issued exactly the skew after now.", set("issued", start+60)),
-		firstHead(trust.FromFuture, "H3-beyond-skew", "A head was issued one second more than the skew after now.", set("issued", start+61)),
+		firstHead(
+			trust.FromFuture,
+			"H3-beyond-skew",
+			"A head was issued one second more than the skew after now.",
+			set("issued", start+61),
+		),
 		nextHead(trust.WrongEpoch, "H3-higher-epoch", "A head has a higher epoch than the entry.", set("epoch", 2)),
 		refused("H3-lower-epoch", "A head of epoch 1 arrives after epoch 2 has begun.", func(w *world) {
 			w.begin()
@@ -114,7 +157,12 @@ func (w *world) pin() (document, national.Compromise) {
 func lastHeads() []definition {
 	const wrong = trust.WrongSuccession
 	// The second national list limits the heads of a province of which the reader has none. It names head 2; without edits, that head is offered.
-	limited := func(code trust.RefusalCode, name, description, standing string, limit func(national.Compromise) edit, edits ...edit) definition {
+	limited := func(
+		code trust.RefusalCode,
+		name, description, standing string,
+		limit func(national.Compromise) edit,
+		edits ...edit,
+	) definition {
 		return expecting(code, name, description, func(w *world) {
 			w.national(accepted)
 			offered, c := w.pin()
@@ -133,16 +181,58 @@ func lastHeads() []definition {
 	withdrawn := func(c national.Compromise) edit { return withdrawal(start, c.Head) }
 	return []definition{
 		limited(accepted, "H4-pinned", "In a compromised epoch, the pinned head arrives.", "suspended", theft),
-		limited(wrong, "H4-before-pinned", "In a compromised epoch, a head with a lower sequence than the pinned one arrives.", "", theft, set("sequence", 1)),
-		limited(wrong, "H4-after-pinned", "In a compromised epoch, a head with a higher sequence than the pinned one arrives.", "", theft, set("sequence", 3)),
-		limited(wrong, "H4-pinned-with-other-list", "The pinned head does not name the pinned trust list.", "", func(c national.Compromise) edit {
-			c.TrustList = someDigest
-			return theft(c)
-		}),
+		limited(
+			wrong,
+			"H4-before-pinned",
+			"In a compromised epoch, a head with a lower sequence than the pinned one arrives.",
+			"",
+			theft,
+			set("sequence", 1),
+		),
+		limited(
+			wrong,
+			"H4-after-pinned",
+			"In a compromised epoch, a head with a higher sequence than the pinned one arrives.",
+			"",
+			theft,
+			set("sequence", 3),
+		),
+		limited(
+			wrong,
+			"H4-pinned-with-other-list",
+			"The pinned head does not name the pinned trust list.",
+			"",
+			func(c national.Compromise) edit {
+				c.TrustList = someDigest
+				return theft(c)
+			},
+		),
 		limited(accepted, "H4-last", "The last head of a withdrawn province arrives.", "withdrawn", withdrawn),
-		limited(accepted, "H4-before-last", "A head before the last one of a withdrawn province arrives.", "withdrawn", withdrawn, set("sequence", 1)),
-		limited(wrong, "H4-after-last", "A head after the last one of a withdrawn province arrives.", "", withdrawn, set("sequence", 3)),
-		limited(trust.DigestMismatch, "H4-other-last", "Another head with the sequence of the last one arrives.", "", withdrawn, set("sequence", 2), set("issued", start-1)),
+		limited(
+			accepted,
+			"H4-before-last",
+			"A head before the last one of a withdrawn province arrives.",
+			"withdrawn",
+			withdrawn,
+			set("sequence", 1),
+		),
+		limited(
+			wrong,
+			"H4-after-last",
+			"A head after the last one of a withdrawn province arrives.",
+			"",
+			withdrawn,
+			set("sequence", 3),
+		),
+		limited(
+			trust.DigestMismatch,
+			"H4-other-last",
+			"Another head with the sequence of the last one arrives.",
+			"",
+			withdrawn,
+			set("sequence", 2),
+			set("issued", start-1),
+		),
 	}
 }
 
@@ -187,20 +277,43 @@ func headSuccession() []definition {
 		}),
 
 		nextHead(accepted, "H6-greatest-rise", "The sequence rises by 110 in 10 seconds.", set("sequence", 111)),
-		nextHead(trust.FastForward, "H6-fast-forward", "The sequence rises by 111 in 10 seconds.", set("sequence", 112)),
-		first(accepted, "H6-greatest-first", "The first head has the greatest sequence that the time since the first period allows.", firstRise),
-		first(trust.FastForward, "H6-first-fast-forward", "The first head's sequence is one above what the time since the first period allows.", firstRise+1),
-		refused("H6-below-log-state", "The first head of an epoch has a smaller log than its logState.", func(w *world) {
-			w.national(accepted, inEpoch(2, someLog))
-			w.head(trust.Rollback)
-			w.wantUnavailable()
-		}),
-		refused("H6-other-log-state", "The first head of an epoch has the size of its logState and another root.", func(w *world) {
-			w.national(accepted, inEpoch(2, someLog))
-			w.logAt(start, statuslog.StatusValid)
-			w.head(trust.RootMismatch)
-			w.wantUnavailable()
-		}),
+		nextHead(
+			trust.FastForward,
+			"H6-fast-forward",
+			"The sequence rises by 111 in 10 seconds.",
+			set("sequence", 112),
+		),
+		first(
+			accepted,
+			"H6-greatest-first",
+			"The first head has the greatest sequence that the time since the first period allows.",
+			firstRise,
+		),
+		first(
+			trust.FastForward,
+			"H6-first-fast-forward",
+			"The first head's sequence is one above what the time since the first period allows.",
+			firstRise+1,
+		),
+		refused(
+			"H6-below-log-state",
+			"The first head of an epoch has a smaller log than its logState.",
+			func(w *world) {
+				w.national(accepted, inEpoch(2, someLog))
+				w.head(trust.Rollback)
+				w.wantUnavailable()
+			},
+		),
+		refused(
+			"H6-other-log-state",
+			"The first head of an epoch has the size of its logState and another root.",
+			func(w *world) {
+				w.national(accepted, inEpoch(2, someLog))
+				w.logAt(start, statuslog.StatusValid)
+				w.head(trust.RootMismatch)
+				w.wantUnavailable()
+			},
+		),
 	}
 }
 
@@ -208,18 +321,43 @@ func pinnedData() []definition {
 	const mismatch = trust.RootMismatch
 	return []definition{
 		nextHead(accepted, "H7-stored-list", "An update has no trust list, and its head pins the stored one."),
-		nextHead(trust.Incomplete, "H7-list-missing", "An update has no trust list, and its head pins a new one.", set("trustList.version", 2), set("trustList.digest", someDigest)),
-		nextHead(trust.DigestMismatch, "H7-stored-version", "A head pins the stored trust list under a higher version.", set("trustList.version", 2)),
-		refused("H7-former-epoch", "The first head of an epoch pins the stored trust list of the former epoch.", func(w *world) {
-			w.begin()
-			pinned := w.Heads[0].TrustList
-			w.national(accepted, inEpoch(2, emptyLog))
-			first := w.signHead(set("trustList.digest", pinned.Digest))
-			w.offer(trust.WrongEpoch, vector.Input{Province: w.Code, Head: first.raw})
-			w.wantUnavailable()
-		}),
-		firstHead(trust.DigestMismatch, "H7-other-digest", "The update's trust list has another digest than the head names.", set("trustList.digest", someDigest)),
-		firstHead(trust.DigestMismatch, "H7-other-version", "The update's trust list has another version than the head names.", set("trustList.version", 2)),
+		nextHead(
+			trust.Incomplete,
+			"H7-list-missing",
+			"An update has no trust list, and its head pins a new one.",
+			set("trustList.version", 2),
+			set("trustList.digest", someDigest),
+		),
+		nextHead(
+			trust.DigestMismatch,
+			"H7-stored-version",
+			"A head pins the stored trust list under a higher version.",
+			set("trustList.version", 2),
+		),
+		refused(
+			"H7-former-epoch",
+			"The first head of an epoch pins the stored trust list of the former epoch.",
+			func(w *world) {
+				w.begin()
+				pinned := w.Heads[0].TrustList
+				w.national(accepted, inEpoch(2, emptyLog))
+				first := w.signHead(set("trustList.digest", pinned.Digest))
+				w.offer(trust.WrongEpoch, vector.Input{Province: w.Code, Head: first.raw})
+				w.wantUnavailable()
+			},
+		),
+		firstHead(
+			trust.DigestMismatch,
+			"H7-other-digest",
+			"The update's trust list has another digest than the head names.",
+			set("trustList.digest", someDigest),
+		),
+		firstHead(
+			trust.DigestMismatch,
+			"H7-other-version",
+			"The update's trust list has another version than the head names.",
+			set("trustList.version", 2),
+		),
 
 		passes("H8-appended", "Two new leaves follow a stored one.", func(w *world) {
 			w.national(accepted)
@@ -231,7 +369,12 @@ func pinnedData() []definition {
 			w.wantStatus("revoked", start, "fresh")
 		}),
 		nextHead(mismatch, "H8-other-root", "The leaves do not give the head's root.", set("log.root", someDigest)),
-		nextHead(mismatch, "H8-other-size", "The leaves give the head's root, and are fewer than its size.", set("log.size", 2)),
+		nextHead(
+			mismatch,
+			"H8-other-size",
+			"The leaves give the head's root, and are fewer than its size.",
+			set("log.size", 2),
+		),
 		refused("H8-leaf-too-many", "An update has a leaf that its head does not pin.", func(w *world) {
 			w.begin()
 			h := w.signHead()
@@ -290,16 +433,20 @@ func epochs() []definition {
 			w.head(accepted)
 			w.wantStatus("suspended", start-2, "fresh")
 		}),
-		refused("H9-log-emptied", "A new epoch begins with a log that the reader never had, so it receives that log from its first leaf.", func(w *world) {
-			w.national(accepted)
-			w.logAt(start-1, statuslog.StatusValid)
-			w.head(accepted)
-			w.truncate(0)
-			w.logAt(start-2, statuslog.StatusSuspended)
-			w.national(accepted, inEpoch(2, w.logState()))
-			w.head(accepted)
-			w.wantStatus("suspended", start-2, "fresh")
-		}),
+		refused(
+			"H9-log-emptied",
+			"A new epoch begins with a log that the reader never had, so it receives that log from its first leaf.",
+			func(w *world) {
+				w.national(accepted)
+				w.logAt(start-1, statuslog.StatusValid)
+				w.head(accepted)
+				w.truncate(0)
+				w.logAt(start-2, statuslog.StatusSuspended)
+				w.national(accepted, inEpoch(2, w.logState()))
+				w.head(accepted)
+				w.wantStatus("suspended", start-2, "fresh")
+			},
+		),
 		passes("H9-equivocation-ended", "A new epoch ends an equivocation.", func(w *world) {
 			w.begin()
 			w.head(trust.Equivocation, set("sequence", 1), set("issued", start+1))
@@ -307,13 +454,21 @@ func epochs() []definition {
 			w.head(accepted)
 			w.wantStanding("fresh")
 		}),
-		refused("H9-leaf-dropped", "A compromised epoch drops the accepted leaf with which a thief ended a suspension.", func(w *world) {
-			stolen(w, func() { w.logAt(start, statuslog.StatusValid) })
-			w.wantStatus("suspended", start-1, "suspended")
-		}),
-		refused("H9-list-dropped", "A compromised epoch drops the accepted trust list with which a thief added an anchor.", func(w *world) {
-			stolen(w, func() { w.list(secondAnchor("thief")) })
-			w.wantAnchor("thief", vector.Unavailable, "")
-		}),
+		refused(
+			"H9-leaf-dropped",
+			"A compromised epoch drops the accepted leaf with which a thief ended a suspension.",
+			func(w *world) {
+				stolen(w, func() { w.logAt(start, statuslog.StatusValid) })
+				w.wantStatus("suspended", start-1, "suspended")
+			},
+		),
+		refused(
+			"H9-list-dropped",
+			"A compromised epoch drops the accepted trust list with which a thief added an anchor.",
+			func(w *world) {
+				stolen(w, func() { w.list(secondAnchor("thief")) })
+				w.wantAnchor("thief", vector.Unavailable, "")
+			},
+		),
 	}
 }

@@ -15,7 +15,8 @@ func expectations(v *vector.Vector) string {
 	for _, in := range v.Inputs {
 		inputs = append(inputs, in.Expect)
 	}
-	return fmt.Sprintf("%q, passes %t, inputs %q, at %s: %s, %q, since %s", v.Description, v.Passes, inputs, v.Clock, v.Result, v.Reason, v.Since)
+	return fmt.Sprintf("%q, passes %t, inputs %q, at %s: %s, %q, since %s",
+		v.Description, v.Passes, inputs, v.Clock, v.Result, v.Reason, v.Since)
 }
 
 func TestDefinitionsAndFilesCorrespond(t *testing.T) {

@@ -102,25 +102,37 @@ func leafForms() []definition {
 			w.logAtPosition(5, w.clock, first)
 			w.logAtPosition(1<<53-1, w.clock, second)
 		})),
-		passes("L1-recorded-limits", "One leaf is recorded when the accepted head was issued, and one when the new head was.", gives(accepted, func(w *world) {
-			w.logAtPosition(0, start, first)
-			w.logAtPosition(1, w.clock, second)
-		})),
+		passes(
+			"L1-recorded-limits",
+			"One leaf is recorded when the accepted head was issued, and one when the new head was.",
+			gives(accepted, func(w *world) {
+				w.logAtPosition(0, start, first)
+				w.logAtPosition(1, w.clock, second)
+			}),
+		),
 		refused("L1-four-elements", "A leaf has a fourth element.", gives(trust.Malformed, func(w *world) {
 			w.appendLeaf(encodeCBOR([]any{0, int64(w.clock), w.authority.NextBatch(second), 0}))
 		})),
-		refused("L1-no-batch", "The second leaf contains no batch, so the first is not accepted either.", gives(trust.Malformed, func(w *world) {
-			w.log(second)
-			w.Append(w.clock, []byte("no batch"))
-		})),
+		refused(
+			"L1-no-batch",
+			"The second leaf contains no batch, so the first is not accepted either.",
+			gives(trust.Malformed, func(w *world) {
+				w.log(second)
+				w.Append(w.clock, []byte("no batch"))
+			}),
+		),
 		refused("L1-same-position", "Two leaves have the same position.", gives(trust.Malformed, func(w *world) {
 			w.logAtPosition(5, w.clock, first)
 			w.logAtPosition(5, w.clock, second)
 		})),
-		refused("L1-recorded-falls", "A leaf is recorded a second before the previous one.", gives(trust.Rollback, func(w *world) {
-			w.logAtPosition(0, w.clock, first)
-			w.logAtPosition(1, w.clock-1, second)
-		})),
+		refused(
+			"L1-recorded-falls",
+			"A leaf is recorded a second before the previous one.",
+			gives(trust.Rollback, func(w *world) {
+				w.logAtPosition(0, w.clock, first)
+				w.logAtPosition(1, w.clock-1, second)
+			}),
+		),
 		refused("L1-before-accepted-head", "A leaf is recorded a second before the accepted head, which lacks it.",
 			gives(trust.Rollback, func(w *world) { w.logAtPosition(0, start-1, second) })),
 		refused("L1-after-new-head", "A leaf is recorded a second after the head that pins it.",
@@ -153,7 +165,8 @@ func merkleRoots() []definition {
 	return []definition{
 		passes("L2-no-leaves", "The root of no leaves is the digest of the empty string.", func(w *world) {
 			w.national(accepted)
-			w.head(accepted, set("log.root", "1ab21d8355cfa17f8e61194831e81a8f22bec8c728fefb747ed035eb5082aa2b")) // the SM3 of no bytes
+			// the SM3 of no bytes
+			w.head(accepted, set("log.root", "1ab21d8355cfa17f8e61194831e81a8f22bec8c728fefb747ed035eb5082aa2b"))
 			w.wantStanding("fresh")
 		}),
 		passes("L2-one-leaf", "The root of one leaf is its hash with the prefix 00.",
@@ -163,7 +176,9 @@ func merkleRoots() []definition {
 				return node(node(node(h[0], h[1]), node(h[2], h[3])), h[4])
 			})),
 		refused("L2-no-prefix", "The root is the hash of the one leaf without the prefix 00.",
-			gives(trust.RootMismatch, 1, func(w *world, _ []trust.Digest) trust.Digest { return sm3.Sum(w.Leaves[0]) })),
+			gives(trust.RootMismatch, 1, func(w *world, _ []trust.Digest) trust.Digest {
+				return sm3.Sum(w.Leaves[0])
+			})),
 		refused("L2-divided-in-half", "Five leaves are divided into three and two.",
 			gives(trust.RootMismatch, 5, func(_ *world, h []trust.Digest) trust.Digest {
 				return node(node(node(h[0], h[1]), h[2]), node(h[3], h[4]))
@@ -184,39 +199,67 @@ func leafSigners() []definition {
 	return []definition{
 		passes("L3-withdrawn-anchor", "The status key belongs to a withdrawn anchor of the authority.",
 			underSecondAnchor(func(a *list.Anchor) { a.Status = list.Withdrawn })),
-		passes("L3-rejected-anchor", "The status key belongs to an anchor of the authority that has no path to a root.", underSecondAnchor(func(a *list.Anchor) {
-			a.Certificate = selfCertified(certs.Template{CommonName: "police"}, key("stranger")).Raw
-		})),
-		passes("L3-operator", "The operator signs for an authority whose anchor allows that.", validOnce(func(w *world) {
-			w.NewAnchors[0].StatusSigner = list.SignerOperator
-			w.logSigned(w.OperatorKey(), byOperator, e)
-		})),
+		passes(
+			"L3-rejected-anchor",
+			"The status key belongs to an anchor of the authority that has no path to a root.",
+			underSecondAnchor(func(a *list.Anchor) {
+				a.Certificate = selfCertified(certs.Template{CommonName: "police"}, key("stranger")).Raw
+			}),
+		),
+		passes(
+			"L3-operator",
+			"The operator signs for an authority whose anchor allows that.",
+			validOnce(func(w *world) {
+				w.NewAnchors[0].StatusSigner = list.SignerOperator
+				w.logSigned(w.OperatorKey(), byOperator, e)
+			}),
+		),
 		passes("L3-reserved-authority", "The operator signs for a reserved authority.", func(w *world) {
 			w.logFromCRLs(eventAbout(statuslog.KindCertificate, anotherSubject, isRevoked, start))
 			w.begin()
 			w.wantSubject(statuslog.KindCertificate, anotherSubject, "revoked", start)
 			w.v.Query.Status.Authority = " crls"
 		}),
-		passes("L3-after-bad-leaf", "A leaf that does not count leaves the next one in force, and does not use up its number.", validOnce(func(w *world) {
-			w.logSigned(key("stranger"), nil, event(isValid, start-day))
-			w.logSigned(w.StatusKey(), numbered(1), e)
-		})),
+		passes(
+			"L3-after-bad-leaf",
+			"A leaf that does not count leaves the next one in force, and does not use up its number.",
+			validOnce(func(w *world) {
+				w.logSigned(key("stranger"), nil, event(isValid, start-day))
+				w.logSigned(w.StatusKey(), numbered(1), e)
+			}),
+		),
 		refused("L3-other-province", "The batch names another province.",
-			ignoredLeaf(func(w *world) { w.logSigned(w.StatusKey(), func(b *statuslog.Batch) { b.Province = zhejiang }, e) })),
+			ignoredLeaf(func(w *world) {
+				w.logSigned(w.StatusKey(), func(b *statuslog.Batch) { b.Province = zhejiang }, e)
+			})),
 		refused("L3-key-of-another-authority", "The status key of another authority has signed.",
 			ignoredLeaf(func(w *world) { w.logSigned(w.secondAuthority().StatusKey, nil, e) })),
-		refused("L3-certificate-key", "The key of the anchor's certificate has signed.", ignoredLeaf(func(w *world) { w.logSigned(w.authority.Key, nil, e) })),
-		refused("L3-wrong-signature", "The kid names the status key, but another key has signed.", ignoredLeaf(func(w *world) { w.logForged(e) })),
+		refused("L3-certificate-key", "The key of the anchor's certificate has signed.", ignoredLeaf(func(w *world) {
+			w.logSigned(w.authority.Key, nil, e)
+		})),
+		refused(
+			"L3-wrong-signature",
+			"The kid names the status key, but another key has signed.",
+			ignoredLeaf(func(w *world) { w.logForged(e) }),
+		),
 		refused("L3-operator-not-allowed", "The operator signs for an authority that signs itself.",
 			ignoredLeaf(func(w *world) { w.logSigned(w.OperatorKey(), byOperator, e) })),
-		refused("L3-operator-false", "The operator's key signs a batch with operator false.", ignoredLeaf(func(w *world) {
-			w.NewAnchors[0].StatusSigner = list.SignerOperator
-			w.logSigned(w.OperatorKey(), nil, e)
-		})),
-		refused("L3-operator-true", "The authority's key signs a batch with operator true.", ignoredLeaf(func(w *world) {
-			w.NewAnchors[0].StatusSigner = list.SignerOperator
-			w.logSigned(w.StatusKey(), byOperator, e)
-		})),
+		refused(
+			"L3-operator-false",
+			"The operator's key signs a batch with operator false.",
+			ignoredLeaf(func(w *world) {
+				w.NewAnchors[0].StatusSigner = list.SignerOperator
+				w.logSigned(w.OperatorKey(), nil, e)
+			}),
+		),
+		refused(
+			"L3-operator-true",
+			"The authority's key signs a batch with operator true.",
+			ignoredLeaf(func(w *world) {
+				w.NewAnchors[0].StatusSigner = list.SignerOperator
+				w.logSigned(w.StatusKey(), byOperator, e)
+			}),
+		),
 	}
 }
 
@@ -247,30 +290,45 @@ func keySpans() []definition {
 			w.logBy(w.secondAuthority(), earlier)
 			w.log(e)
 		})),
-		passes("L4-number-of-thief", "A thief has used the highest number. After the stolen key's span is closed, batch 2 under a new key counts.", func(w *world) {
-			w.log(earlier)
-			w.logSigned(w.StatusKey(), numbered(1<<53-1), earlier)
-			w.begin()
-			w.logSigned(key("new status key"), numbered(2), e)
-			w.list(spanEnds(1), set("anchors.0.statusKeys.1", list.StatusKey{Key: key("new status key").Public(), From: 2}))
-			w.head(accepted)
-			w.wantStatus("valid", start, "fresh")
-		}),
+		passes(
+			"L4-number-of-thief",
+			"A thief has used the highest number. After the stolen key's span is closed, batch 2 under a new key counts.",
+			func(w *world) {
+				w.log(earlier)
+				w.logSigned(w.StatusKey(), numbered(1<<53-1), earlier)
+				w.begin()
+				w.logSigned(key("new status key"), numbered(2), e)
+				w.list(spanEnds(1), set("anchors.0.statusKeys.1", list.StatusKey{
+					Key:  key("new status key").Public(),
+					From: 2,
+				}))
+				w.head(accepted)
+				w.wantStatus("valid", start, "fresh")
+			},
+		),
 		refused("L4-before-span", "The leaf is one position before its key's span.", ignoredLeaf(at(4))),
 		refused("L4-at-until", "The leaf is at the until of its key.", ignoredLeaf(at(6))),
-		refused("L4-same-number", "The batch that would lift a suspension has the number of the one before.", func(w *world) {
-			w.log(event(isSuspended, start-day))
-			w.logSigned(w.StatusKey(), numbered(1), e)
-			w.begin()
-			w.wantStatus("suspended", start-day, "fresh")
-		}),
-		refused("L4-span-closed", "A later trust list closes the span before the leaf that lifted a suspension.", func(w *world) {
-			w.log(event(isSuspended, start-day))
-			w.log(e)
-			w.begin()
-			w.list(spanEnds(1))
-			w.head(accepted)
-			w.wantStatus("suspended", start-day, "fresh")
-		}),
+		refused(
+			"L4-same-number",
+			"The batch that would lift a suspension has the number of the one before.",
+			func(w *world) {
+				w.log(event(isSuspended, start-day))
+				w.logSigned(w.StatusKey(), numbered(1), e)
+				w.begin()
+				w.wantStatus("suspended", start-day, "fresh")
+			},
+		),
+		refused(
+			"L4-span-closed",
+			"A later trust list closes the span before the leaf that lifted a suspension.",
+			func(w *world) {
+				w.log(event(isSuspended, start-day))
+				w.log(e)
+				w.begin()
+				w.list(spanEnds(1))
+				w.head(accepted)
+				w.wantStatus("suspended", start-day, "fresh")
+			},
+		),
 	}
 }

@@ -42,7 +42,8 @@ func TestEveryRulePassesAndRefuses(t *testing.T) {
 	}
 	for rule, n := range rules {
 		if n[true] == 0 || n[false] == 0 {
-			t.Errorf("%s has %d vectors that pass and %d that are refused, want at least one of each", rule, n[true], n[false])
+			t.Errorf("%s has %d vectors that pass and %d that are refused, want at least one of each",
+				rule, n[true], n[false])
 		}
 	}
 }

@@ -21,12 +21,23 @@ var (
 )
 
 func nationalLists() []definition {
-	return slices.Concat(nationalForms(), nationalContradictions(), keyProofs(), revokedCertificates(), nationalSuccession(), entrySuccession(), nationalForks())
+	return slices.Concat(
+		nationalForms(),
+		nationalContradictions(),
+		keyProofs(),
+		revokedCertificates(),
+		nationalSuccession(),
+		entrySuccession(),
+		nationalForks(),
+	)
 }
 
 // proved returns the named key with its proof.
 func proved(name string, role national.Role, code trust.Province) national.Key {
-	return national.Key{Key: key(name).Public(), Proof: signature(key(name), []byte("hutong/key-proof/v1\x00"+string(role)+"\x00"+string(code))).Sig}
+	return national.Key{
+		Key:   key(name).Public(),
+		Proof: signature(key(name), []byte("hutong/key-proof/v1\x00"+string(role)+"\x00"+string(code))).Sig,
+	}
 }
 
 // inShanghai edits the first entry of a national list.
@@ -74,26 +85,63 @@ func twoProvinces(code trust.RefusalCode, name, description string, edits ...edi
 
 func nationalForms() []definition {
 	return []definition{
-		firstNational(accepted, "N1-upper-limits", "The skew and the clocks have their greatest values.",
-			set("policy.skew", 3600), set("policy.clocks", national.Clocks{HeadInterval: 3600, MaxHeadAge: 604800, Grace: 31622400})),
-		firstNational(accepted, "N1-optional-members", "An entry has optional members, and clocks with their least values.",
-			inEntry("reason", "joined"), inEntry("clocks", national.Clocks{HeadInterval: 1, MaxHeadAge: 2}), inEntry("authorities", []string{"11330000*"}),
-			inEntry("retiredHeadKeys", []national.RetiredKey{{Key: key("other").Public(), Until: start}}), inEntry("api", national.API{URLs: []string{"http://192.0.2.1:8100"}})),
+		firstNational(
+			accepted,
+			"N1-upper-limits",
+			"The skew and the clocks have their greatest values.",
+			set("policy.skew", 3600),
+			set("policy.clocks", national.Clocks{HeadInterval: 3600, MaxHeadAge: 604800, Grace: 31622400}),
+		),
+		firstNational(
+			accepted,
+			"N1-optional-members",
+			"An entry has optional members, and clocks with their least values.",
+			inEntry("reason", "joined"),
+			inEntry("clocks", national.Clocks{HeadInterval: 1, MaxHeadAge: 2}),
+			inEntry("authorities", []string{"11330000*"}),
+			inEntry("retiredHeadKeys", []national.RetiredKey{{Key: key("other").Public(), Until: start}}),
+			inEntry("api", national.API{URLs: []string{"http://192.0.2.1:8100"}}),
+		),
 		passes("N1-no-provinces", "A list has neither provinces nor roots.", func(w *world) {
 			w.national(accepted, drop("provinces.0"), drop("roots.0"))
 			w.wantUnavailable()
 		}),
 		firstNational(malformed, "N1-skew-too-large", "The skew is 3,601.", set("policy.skew", 3601)),
-		firstNational(malformed, "N1-grace-too-long", "The grace of an entry is 31,622,401.", inEntry("clocks", national.Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 31622401})),
-		firstNational(malformed, "N1-epoch-zero", "The epoch of an entry is 0.", inEntry("epoch", 0), inEntry("logState", emptyLog)),
+		firstNational(
+			malformed,
+			"N1-grace-too-long",
+			"The grace of an entry is 31,622,401.",
+			inEntry("clocks", national.Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 31622401}),
+		),
+		firstNational(
+			malformed,
+			"N1-epoch-zero",
+			"The epoch of an entry is 0.",
+			inEntry("epoch", 0),
+			inEntry("logState", emptyLog),
+		),
 		firstNational(malformed, "N1-status", "The status of an entry is granted.", inEntry("status", "granted")),
 		firstNational(malformed, "N1-algorithm", "An entry has the algorithm ES256.", inEntry("algorithms.1", "ES256")),
 		firstNational(malformed, "N1-no-head-key", "An entry has no head key.", drop("provinces.0.headKeys.0")),
-		firstNational(malformed, "N1-short-authority-pattern", "A pattern of authorities has 7 characters before its star.", inEntry("authorities", []string{"1133000*"})),
+		firstNational(
+			malformed,
+			"N1-short-authority-pattern",
+			"A pattern of authorities has 7 characters before its star.",
+			inEntry("authorities", []string{"1133000*"}),
+		),
 		firstNational(malformed, "N1-root", "A root is no certificate.", set("roots.1", []byte("no certificate"))),
-		firstNational(malformed, "N1-root-twice", "A root occurs twice.", change(func(l *national.List) { l.Roots = slices.Repeat(l.Roots, 2) })),
-		firstNational(malformed, "N1-pattern-twice", "A pattern occurs twice in the types of an entry.", inEntry("types.1", "*")),
-		twoProvinces(malformed, "N1-order", "The provinces descend.", change(func(l *national.List) { slices.Reverse(l.Provinces) })),
+		firstNational(malformed, "N1-root-twice", "A root occurs twice.", change(func(l *national.List) {
+			l.Roots = slices.Repeat(l.Roots, 2)
+		})),
+		firstNational(
+			malformed,
+			"N1-pattern-twice",
+			"A pattern occurs twice in the types of an entry.",
+			inEntry("types.1", "*"),
+		),
+		twoProvinces(malformed, "N1-order", "The provinces descend.", change(func(l *national.List) {
+			slices.Reverse(l.Provinces)
+		})),
 	}
 }
 
@@ -101,40 +149,145 @@ func nationalContradictions() []definition {
 	peer := national.Peer{ID: "12D3KooWExample"}
 	stolen := national.Compromise{Head: someHead, TrustList: someDigest, Log: emptyLog}
 	return []definition{
-		firstNational(accepted, "N2-limits", "nextUpdate is one second after issued, all keys must sign, and the periods are one second apart.",
-			set("nextUpdate", start+1), set("threshold", 3), signedByNational(0, 1, 2), period(national.Suspended, joined+1), period(national.Admitted, joined+2)),
+		firstNational(
+			accepted,
+			"N2-limits",
+			"nextUpdate is one second after issued, all keys must sign, and the periods are one second apart.",
+			set("nextUpdate", start+1),
+			set("threshold", 3),
+			signedByNational(0, 1, 2),
+			period(national.Suspended, joined+1),
+			period(national.Admitted, joined+2),
+		),
 		firstNational(contradiction, "N2-next-update", "nextUpdate equals issued.", set("nextUpdate", start)),
 		firstNational(contradiction, "N2-previous-in-first", "List 1 has a previous.", set("previous", someDigest)),
 		firstNational(contradiction, "N2-previous-missing", "List 2 has no previous.", set("sequence", 2)),
-		firstNational(contradiction, "N2-threshold", "The list threshold of an entry exceeds the number of its keys.", inEntry("listThreshold", 2)),
-		firstNational(contradiction, "N2-head-age", "maxHeadAge equals headInterval.", set("policy.clocks.maxHeadAge", 30)),
-		firstNational(contradiction, "N2-key-twice", "A key of the coordinator is also a head key.", inEntry("headKeys.1", proved("national 2", national.RoleHead, shanghai))),
-		firstNational(contradiction, "N2-retired-key-in-use", "A head key is also retired.", inShanghai(func(p *national.Province) {
-			p.RetiredHeadKeys = []national.RetiredKey{{Key: p.HeadKeys[0].Key, Until: start}}
-		})),
-		twoProvinces(contradiction, "N2-peer-twice", "Two provinces have the same peer id.", inEntry("peers.0", peer), set("provinces.1.peers.0", peer)),
+		firstNational(
+			contradiction,
+			"N2-threshold",
+			"The list threshold of an entry exceeds the number of its keys.",
+			inEntry("listThreshold", 2),
+		),
+		firstNational(
+			contradiction,
+			"N2-head-age",
+			"maxHeadAge equals headInterval.",
+			set("policy.clocks.maxHeadAge", 30),
+		),
+		firstNational(
+			contradiction,
+			"N2-key-twice",
+			"A key of the coordinator is also a head key.",
+			inEntry("headKeys.1", proved("national 2", national.RoleHead, shanghai)),
+		),
+		firstNational(
+			contradiction,
+			"N2-retired-key-in-use",
+			"A head key is also retired.",
+			inShanghai(func(p *national.Province) {
+				p.RetiredHeadKeys = []national.RetiredKey{{Key: p.HeadKeys[0].Key, Until: start}}
+			}),
+		),
+		twoProvinces(
+			contradiction,
+			"N2-peer-twice",
+			"Two provinces have the same peer id.",
+			inEntry("peers.0", peer),
+			set("provinces.1.peers.0", peer),
+		),
 		firstNational(contradiction, "N2-no-root", "A list has a province and no root.", drop("roots.0")),
-		firstNational(contradiction, "N2-periods", "Two periods begin at the same time.", period(national.Suspended, joined)),
-		firstNational(contradiction, "N2-withdrawal-in-history", "A period of the history is withdrawn.", period(national.Withdrawn, joined+1), period(national.Admitted, joined+2)),
-		firstNational(contradiction, "N2-future-withdrawal", "A withdrawal begins one second after issued.", withdrawal(start+1, someHead)),
-		firstNational(contradiction, "N2-last-head-missing", "A withdrawn entry has no lastHead.", period(national.Withdrawn, start)),
-		firstNational(contradiction, "N2-last-head-of-admitted", "An admitted entry has a lastHead.", inEntry("lastHead", someHead)),
-		firstNational(contradiction, "N2-last-head-epoch", "The lastHead is of an earlier epoch.", withdrawal(start, someHead), inEpoch(2, emptyLog)),
-		firstNational(contradiction, "N2-two-cas", "An entry has caKey and caCertificate.", inEntry("caKey", key("other").Public()), inEntry("caCertificate", []byte{1})),
+		firstNational(
+			contradiction,
+			"N2-periods",
+			"Two periods begin at the same time.",
+			period(national.Suspended, joined),
+		),
+		firstNational(
+			contradiction,
+			"N2-withdrawal-in-history",
+			"A period of the history is withdrawn.",
+			period(national.Withdrawn, joined+1),
+			period(national.Admitted, joined+2),
+		),
+		firstNational(
+			contradiction,
+			"N2-future-withdrawal",
+			"A withdrawal begins one second after issued.",
+			withdrawal(start+1, someHead),
+		),
+		firstNational(
+			contradiction,
+			"N2-last-head-missing",
+			"A withdrawn entry has no lastHead.",
+			period(national.Withdrawn, start),
+		),
+		firstNational(
+			contradiction,
+			"N2-last-head-of-admitted",
+			"An admitted entry has a lastHead.",
+			inEntry("lastHead", someHead),
+		),
+		firstNational(
+			contradiction,
+			"N2-last-head-epoch",
+			"The lastHead is of an earlier epoch.",
+			withdrawal(start, someHead),
+			inEpoch(2, emptyLog),
+		),
+		firstNational(
+			contradiction,
+			"N2-two-cas",
+			"An entry has caKey and caCertificate.",
+			inEntry("caKey", key("other").Public()),
+			inEntry("caCertificate", []byte{1}),
+		),
 		firstNational(contradiction, "N2-log-state-missing", "Epoch 2 has no logState.", inEntry("epoch", 2)),
-		firstNational(contradiction, "N2-log-state-root", "A log state of size 1 has the root of no leaves.", inEpoch(2, emptyLog), inEntry("logState.size", 1)),
-		firstNational(contradiction, "N2-compromised-later", "The compromised head is of a later epoch.", theft(stolen), inEntry("compromised.head.epoch", 2)),
-		firstNational(contradiction, "N2-compromised-admitted", "An entry is admitted in its compromised epoch.", inEntry("compromised", stolen)),
+		firstNational(
+			contradiction,
+			"N2-log-state-root",
+			"A log state of size 1 has the root of no leaves.",
+			inEpoch(2, emptyLog),
+			inEntry("logState.size", 1),
+		),
+		firstNational(
+			contradiction,
+			"N2-compromised-later",
+			"The compromised head is of a later epoch.",
+			theft(stolen),
+			inEntry("compromised.head.epoch", 2),
+		),
+		firstNational(
+			contradiction,
+			"N2-compromised-admitted",
+			"An entry is admitted in its compromised epoch.",
+			inEntry("compromised", stolen),
+		),
 	}
 }
 
 func keyProofs() []definition {
 	const bad = trust.BadSignature
 	return []definition{
-		firstNational(accepted, "N3-proved", "Further keys are proved for each role.", set("keys.3", proved("a", national.RoleNational, "")),
-			inEntry("listKeys.1", proved("b", national.RoleList, shanghai)), inEntry("headKeys.1", proved("c", national.RoleHead, shanghai))),
-		firstNational(bad, "N3-other-role", "A head key is proved for the role list.", inEntry("headKeys.1", proved("a", national.RoleList, shanghai))),
-		firstNational(bad, "N3-other-province", "A list key is proved for another province.", inEntry("listKeys.1", proved("a", national.RoleList, zhejiang))),
+		firstNational(
+			accepted,
+			"N3-proved",
+			"Further keys are proved for each role.",
+			set("keys.3", proved("a", national.RoleNational, "")),
+			inEntry("listKeys.1", proved("b", national.RoleList, shanghai)),
+			inEntry("headKeys.1", proved("c", national.RoleHead, shanghai)),
+		),
+		firstNational(
+			bad,
+			"N3-other-role",
+			"A head key is proved for the role list.",
+			inEntry("headKeys.1", proved("a", national.RoleList, shanghai)),
+		),
+		firstNational(
+			bad,
+			"N3-other-province",
+			"A list key is proved for another province.",
+			inEntry("listKeys.1", proved("a", national.RoleList, zhejiang)),
+		),
 		firstNational(bad, "N3-other-key", "A key of the coordinator has the proof of another key.",
 			set("keys.3", proved("a", national.RoleNational, "")), set("keys.3.key", key("b").Public())),
 	}
@@ -147,18 +300,44 @@ func revokedCertificates() []definition {
 		Reason string     `json:"reason"`
 	}
 	series := func(entries ...entry) edit {
-		return all(set("revokedCertificates", []national.RootCRL{{Issuer: sm2Party("root").name, Series: someDigest, ThisUpdate: start}}), set("revokedCertificates.0.entries", entries))
+		return all(
+			set("revokedCertificates", []national.RootCRL{{
+				Issuer:     sm2Party("root").name,
+				Series:     someDigest,
+				ThisUpdate: start,
+			}}),
+			set("revokedCertificates.0.entries", entries),
+		)
 	}
 	serial := func(text string) entry { return entry{text, start, "keyCompromise"} }
 	return []definition{
-		firstNational(accepted, "N4-series", "The serials ascend as text, and one needs its leading zero.", series(serial("0080"), serial("01"), entry{"ff", start - day, "certificateHold"})),
+		firstNational(
+			accepted,
+			"N4-series",
+			"The serials ascend as text, and one needs its leading zero.",
+			series(serial("0080"), serial("01"), entry{"ff", start - day, "certificateHold"}),
+		),
 		firstNational(malformed, "N4-long-serial", "A serial has a needless leading zero.", series(serial("007f"))),
 		firstNational(malformed, "N4-upper-case-serial", "A serial is in upper case.", series(serial("7F"))),
-		firstNational(malformed, "N4-remove-from-crl", "A reason is removeFromCRL.", series(entry{"01", start, "removeFromCRL"})),
-		firstNational(malformed, "N4-order", "The serials ascend as numbers, but not as text.", series(serial("01"), serial("0080"))),
+		firstNational(
+			malformed,
+			"N4-remove-from-crl",
+			"A reason is removeFromCRL.",
+			series(entry{"01", start, "removeFromCRL"}),
+		),
+		firstNational(
+			malformed,
+			"N4-order",
+			"The serials ascend as numbers, but not as text.",
+			series(serial("01"), serial("0080")),
+		),
 		firstNational(malformed, "N4-series-twice", "Two series have the same digest.", series(serial("01")),
 			change(func(l *national.List) { l.RevokedCertificates = slices.Repeat(l.RevokedCertificates, 2) })),
-		firstNational(contradiction, "N4-since", "An entry's since is one second after thisUpdate.", series(entry{"01", start + 1, "keyCompromise"})),
+		firstNational(contradiction, "N4-since", "An entry's since is one second after thisUpdate.", series(entry{
+			"01",
+			start + 1,
+			"keyCompromise",
+		})),
 	}
 }
 
@@ -178,7 +357,12 @@ func nationalSuccession() []definition {
 			w.national(trust.NotPinned)
 			w.wantUnavailable()
 		}),
-		firstNational(missed, "N5-threshold", "The pinned list is signed by one of its keys and by an unlisted one.", signedBy(nationalKey(0), key("other"))),
+		firstNational(
+			missed,
+			"N5-threshold",
+			"The pinned list is signed by one of its keys and by an unlisted one.",
+			signedBy(nationalKey(0), key("other")),
+		),
 
 		passes("N6-next", "List 2 takes effect, although list 1 is past its nextUpdate.", func(w *world) {
 			w.national(accepted)
@@ -204,12 +388,37 @@ func nationalSuccession() []definition {
 		}),
 		nextNational(trust.Incomplete, "N6-gap", "List 3 arrives after list 1.", suspension, set("sequence", 3)),
 
-		nextNational(accepted, "N7-new-keys", "A list with new keys meets both thresholds.", newKeys(), signedBy(nationalKey(0), nationalKey(1), key("new"))),
-		nextNational(missed, "N7-former-threshold", "A list with new keys misses the threshold of the list in force.", suspension, newKeys(), signedBy(nationalKey(0), key("new"))),
-		nextNational(missed, "N7-own-threshold", "A list with new keys misses its own threshold.", suspension, newKeys()),
+		nextNational(
+			accepted,
+			"N7-new-keys",
+			"A list with new keys meets both thresholds.",
+			newKeys(),
+			signedBy(nationalKey(0), nationalKey(1), key("new")),
+		),
+		nextNational(
+			missed,
+			"N7-former-threshold",
+			"A list with new keys misses the threshold of the list in force.",
+			suspension,
+			newKeys(),
+			signedBy(nationalKey(0), key("new")),
+		),
+		nextNational(
+			missed,
+			"N7-own-threshold",
+			"A list with new keys misses its own threshold.",
+			suspension,
+			newKeys(),
+		),
 
 		nextNational(accepted, "N8-equal", "The next list has the same issued, version in force and epoch."),
-		nextNational(trust.Rollback, "N8-issued", "The next list was issued one second before the list in force.", suspension, set("issued", start-1)),
+		nextNational(
+			trust.Rollback,
+			"N8-issued",
+			"The next list was issued one second before the list in force.",
+			suspension,
+			set("issued", start-1),
+		),
 		refused("N8-epoch", "The next list lowers an epoch from 3 to 2.", func(w *world) {
 			w.national(accepted, inEpoch(3, emptyLog))
 			w.head(accepted)
@@ -217,9 +426,26 @@ func nationalSuccession() []definition {
 			w.wantStanding("fresh")
 		}),
 
-		firstNational(accepted, "N10-at-skew", "A list was issued exactly its skew after now.", set("issued", start+60)),
-		firstNational(trust.FromFuture, "N10-beyond-skew", "A list was issued one second more than its skew after now.", set("issued", start+61)),
-		nextNational(trust.FromFuture, "N10-own-skew", "A list is within the skew of the list in force, and beyond its own.", suspension, set("issued", start+11), set("policy.skew", 10)),
+		firstNational(
+			accepted,
+			"N10-at-skew",
+			"A list was issued exactly its skew after now.",
+			set("issued", start+60),
+		),
+		firstNational(
+			trust.FromFuture,
+			"N10-beyond-skew",
+			"A list was issued one second more than its skew after now.",
+			set("issued", start+61),
+		),
+		nextNational(
+			trust.FromFuture,
+			"N10-own-skew",
+			"A list is within the skew of the list in force, and beyond its own.",
+			suspension,
+			set("issued", start+11),
+			set("policy.skew", 10),
+		),
 	}
 }
 
@@ -246,20 +472,86 @@ func entrySuccession() []definition {
 			w.wantStanding("withdrawn")
 		}),
 		nextNational(wrong, "N9-province-removed", "The next list lacks the province.", drop("provinces.0")),
-		nextNational(wrong, "N9-period-lost", "The next list suspends the province and omits the former period.", inEntry("status", "suspended"), inEntry("since", start)),
-		nextNational(wrong, "N9-reason-changed", "The next list adds a reason to the current period.", inEntry("reason", "joined")),
-		two(wrong, "N9-last-head-changed", "The next list changes the lastHead.", withdrawal(start, someHead), inEntry("lastHead.sequence", 6)),
-		two(wrong, "N9-log-state-changed", "The next list changes the logState within the epoch.", inEpoch(2, emptyLog), inEntry("logState", someLog)),
-		two(accepted, "N9-earlier-theft", "The next list moves the compromised head to a lower sequence.", stolen, inEntry("compromised.head.sequence", 4)),
-		two(wrong, "N9-later-theft", "The next list moves the compromised head to a higher sequence.", stolen, inEntry("compromised.head.sequence", 6)),
+		nextNational(
+			wrong,
+			"N9-period-lost",
+			"The next list suspends the province and omits the former period.",
+			inEntry("status", "suspended"),
+			inEntry("since", start),
+		),
+		nextNational(
+			wrong,
+			"N9-reason-changed",
+			"The next list adds a reason to the current period.",
+			inEntry("reason", "joined"),
+		),
+		two(
+			wrong,
+			"N9-last-head-changed",
+			"The next list changes the lastHead.",
+			withdrawal(start, someHead),
+			inEntry("lastHead.sequence", 6),
+		),
+		two(
+			wrong,
+			"N9-log-state-changed",
+			"The next list changes the logState within the epoch.",
+			inEpoch(2, emptyLog),
+			inEntry("logState", someLog),
+		),
+		two(
+			accepted,
+			"N9-earlier-theft",
+			"The next list moves the compromised head to a lower sequence.",
+			stolen,
+			inEntry("compromised.head.sequence", 4),
+		),
+		two(
+			wrong,
+			"N9-later-theft",
+			"The next list moves the compromised head to a higher sequence.",
+			stolen,
+			inEntry("compromised.head.sequence", 6),
+		),
 		two(wrong, "N9-theft-removed", "The next list omits compromised.", stolen, drop("provinces.0.compromised")),
-		two(accepted, "N9-after-theft", "The epoch after a compromised one has the pinned log and new keys.", stolen, inEpoch(2, someLog), newListKey, newHeadKey),
-		two(wrong, "N9-after-theft-other-log", "The epoch after a compromised one begins with another log.", stolen, inEpoch(2, emptyLog), newListKey, newHeadKey),
-		two(wrong, "N9-after-theft-same-key", "The epoch after a compromised one keeps a head key.", stolen, inEpoch(2, someLog), newListKey),
-		two(wrong, "N9-after-theft-retired-key", "The epoch after a compromised one retires a former head key.", stolen, inEpoch(2, someLog),
+		two(
+			accepted,
+			"N9-after-theft",
+			"The epoch after a compromised one has the pinned log and new keys.",
+			stolen,
+			inEpoch(2, someLog),
+			newListKey,
+			newHeadKey,
+		),
+		two(
+			wrong,
+			"N9-after-theft-other-log",
+			"The epoch after a compromised one begins with another log.",
+			stolen,
+			inEpoch(2, emptyLog),
+			newListKey,
+			newHeadKey,
+		),
+		two(
+			wrong,
+			"N9-after-theft-same-key",
+			"The epoch after a compromised one keeps a head key.",
+			stolen,
+			inEpoch(2, someLog),
+			newListKey,
+		),
+		two(
+			wrong,
+			"N9-after-theft-retired-key",
+			"The epoch after a compromised one retires a former head key.",
+			stolen,
+			inEpoch(2, someLog),
 			inShanghai(func(p *national.Province) {
 				p.RetiredHeadKeys = []national.RetiredKey{{Key: p.HeadKeys[0].Key, Until: start}}
-			}), newListKey, newHeadKey),
+			}),
+			newListKey,
+			newHeadKey,
+		),
 	}
 }
 
@@ -278,10 +570,14 @@ func nationalForks() []definition {
 		w.offerNational(code, second)
 	}
 	return []definition{
-		refused("N11-same-number", "A second list 2 proves a fork, and the list in force is contested.", func(w *world) {
-			rival(w, fork, all())
-			w.wantStanding("stale")
-		}),
+		refused(
+			"N11-same-number",
+			"A second list 2 proves a fork, and the list in force is contested.",
+			func(w *world) {
+				rival(w, fork, all())
+				w.wantStanding("stale")
+			},
+		),
 		refused("N11-other-previous", "List 2 names another previous, which proves a fork.", func(w *world) {
 			w.begin()
 			w.national(fork, set("previous", someDigest))
@@ -298,14 +594,22 @@ func nationalForks() []definition {
 			w.national(accepted)
 			w.wantStanding("stale")
 		}),
-		refused("N11-former-keys", "A fork whose signers have been replaced is refused, and contests nothing.", func(w *world) {
-			rival(w, fork, all(), rotation)
-			w.wantStanding("fresh")
-		}),
-		refused("N11-unproven", "A second list 2 meets only the threshold of its own keys, so it proves no fork.", func(w *world) {
-			rival(w, trust.ThresholdMissed, all(newKeys(), signedBy(key("new"))))
-			w.wantStanding("fresh")
-		}),
+		refused(
+			"N11-former-keys",
+			"A fork whose signers have been replaced is refused, and contests nothing.",
+			func(w *world) {
+				rival(w, fork, all(), rotation)
+				w.wantStanding("fresh")
+			},
+		),
+		refused(
+			"N11-unproven",
+			"A second list 2 meets only the threshold of its own keys, so it proves no fork.",
+			func(w *world) {
+				rival(w, trust.ThresholdMissed, all(newKeys(), signedBy(key("new"))))
+				w.wantStanding("fresh")
+			},
+		),
 		passes("N11-new-keys", "After a fork, a list with new keys is not contested.", func(w *world) {
 			rival(w, fork, all())
 			w.national(accepted, rotation)

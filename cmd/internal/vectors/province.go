@@ -36,7 +36,9 @@ func (w *world) admit(code trust.Province) *province {
 	p := &province{Province: w.Admit(code), w: w}
 	p.Entry = shared("entry of "+string(code), func() national.Province { return p.Entry })
 	p.authority = p.AddAuthority(trusttest.Grant{ID: anchorID, Types: []string{credentialType}})
-	p.authority.Certificate = shared("certificate of "+string(code), func() *certs.Certificate { return p.authority.Certificate })
+	p.authority.Certificate = shared("certificate of "+string(code), func() *certs.Certificate {
+		return p.authority.Certificate
+	})
 	p.NewAnchors[0].Certificate = p.authority.Certificate.Raw
 	return p
 }
@@ -126,7 +128,12 @@ func (p *province) offerHead(expect trust.RefusalCode, d document) {
 
 // event returns a change of the credential with the usual handle.
 func event(status statuslog.Status, effective trust.Time) statuslog.Event {
-	return statuslog.Event{Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(handle[:]), Status: status, Effective: effective}
+	return statuslog.Event{
+		Kind:      statuslog.KindCredential,
+		Subject:   statuslog.HandleSubject(handle[:]),
+		Status:    status,
+		Effective: effective,
+	}
 }
 
 // draftBatch returns the first authority's next batch.

@@ -15,11 +15,23 @@ import (
 type receiptKind struct{ payloadType, payload string }
 
 var (
-	ofVerification = receiptKind{"application/vnd.hutong.receipt+json", fmt.Sprintf(
-		`{"formatVersion":1,"province":"310000","node":"node-1","evaluatedAt":"%s","validAt":"%s","result":"valid","evidence":{"nationalList":1}}`, start, start-day)}
-	ofBatch = receiptKind{"application/vnd.hutong.batch-receipt+json", fmt.Sprintf(
-		`{"formatVersion":1,"province":"310000","authority":"%s","number":1,"digest":"%s","position":0,"recorded":"%s","nationalList":1}`,
-		usualAuthority, sm3.Sum([]byte("batch")), start)}
+	ofVerification = receiptKind{
+		"application/vnd.hutong.receipt+json",
+		fmt.Sprintf(
+			`{"formatVersion":1,"province":"310000","node":"node-1","evaluatedAt":"%s","validAt":"%s","result":"valid","evidence":{"nationalList":1}}`,
+			start,
+			start-day,
+		),
+	}
+	ofBatch = receiptKind{
+		"application/vnd.hutong.batch-receipt+json",
+		fmt.Sprintf(
+			`{"formatVersion":1,"province":"310000","authority":"%s","number":1,"digest":"%s","position":0,"recorded":"%s","nationalList":1}`,
+			usualAuthority,
+			sm3.Sum([]byte("batch")),
+			start,
+		),
+	}
 )
 
 // receiptGives expects an outcome for a receipt under Shanghai's first head key. lists offers what the reader has.
@@ -27,7 +39,12 @@ func receiptGives(outcome string, kind receiptKind, lists func(*world), edits ..
 	return func(w *world) {
 		lists(w)
 		payload := rewrite(func([]byte) []byte { return []byte(kind.payload) })
-		d := sign(kind.payloadType, struct{}{}, []*sm2sig.PrivateKey{w.HeadKey()}, slices.Concat([]edit{payload}, edits)...)
+		d := sign(
+			kind.payloadType,
+			struct{}{},
+			[]*sm2sig.PrivateKey{w.HeadKey()},
+			slices.Concat([]edit{payload}, edits)...,
+		)
 		w.want(vector.Query{Receipt: d.raw}, outcome, "")
 	}
 }
@@ -36,12 +53,21 @@ func signedReceipts() []definition {
 	firstList := func(w *world) { w.national(accepted) }
 	replacesKey := func(w *world, edits ...edit) {
 		w.clock += day
-		w.national(accepted, append(edits, set("provinces.0.headKeys.0", must(national.NewKey(key("new head key"), national.RoleHead, shanghai))))...)
+		w.national(
+			accepted,
+			append(
+				edits,
+				set("provinces.0.headKeys.0", must(national.NewKey(key("new head key"), national.RoleHead, shanghai))),
+			)...,
+		)
 	}
 	retired := func(until trust.Time) func(*world) {
 		return func(w *world) {
 			firstList(w)
-			replacesKey(w, set("provinces.0.retiredHeadKeys", []national.RetiredKey{{Key: w.HeadKey().Public(), Until: until}}))
+			replacesKey(w, set("provinces.0.retiredHeadKeys", []national.RetiredKey{{
+				Key:   w.HeadKey().Public(),
+				Until: until,
+			}}))
 		}
 	}
 	laterStatus := func(status national.Status) func(*world) {
@@ -52,54 +78,160 @@ func signedReceipts() []definition {
 		}
 	}
 	padded := func(size int) edit {
-		return inEnvelope(rewrite(func(text []byte) []byte { return fmt.Appendf(text[:len(text)-1], "%*s", size-len(text)+1, "}") }))
+		return inEnvelope(rewrite(func(text []byte) []byte {
+			return fmt.Appendf(text[:len(text)-1], "%*s", size-len(text)+1, "}")
+		}))
 	}
-	altered := inEnvelope(set("payload", edited(struct{}{}, rewrite(func([]byte) []byte { return []byte(ofVerification.payload) }), set("result", "invalid"))))
+	altered := inEnvelope(set(
+		"payload",
+		edited(
+			struct{}{},
+			rewrite(func([]byte) []byte { return []byte(ofVerification.payload) }),
+			set("result", "invalid"),
+		),
+	))
 	allMembers := []edit{
-		set("reasons", []string{"note", "a-code-of-a-later-release"}), set("credential", sm3.Sum([]byte("credential"))),
-		set("type", "居民身份证"), set("issuedIn", zhejiang), set("issuer", "示例签发机构"),
-		set("home", literal(`{"query":"1","pattern":"code","compared":["name"],"match":"same","types":{"active":["`+credentialType+`"]}}`)),
-		set("evidence.trustList", literal(`{"epoch":1,"version":1}`)), set("evidence.head", literal(`{"sequence":1,"ageSeconds":0}`)),
+		set("reasons", []string{"note", "a-code-of-a-later-release"}),
+		set("credential", sm3.Sum([]byte("credential"))),
+		set("type", "居民身份证"),
+		set("issuedIn", zhejiang),
+		set("issuer", "示例签发机构"),
+		set(
+			"home",
+			literal(
+				`{"query":"1","pattern":"code","compared":["name"],"match":"same","types":{"active":["`+
+					credentialType+`"]}}`,
+			),
+		),
+		set("evidence.trustList", literal(`{"epoch":1,"version":1}`)),
+		set("evidence.head", literal(`{"sequence":1,"ageSeconds":0}`)),
 		set("evidence.log", literal(`{"size":1,"position":0}`)),
 		set("evidence.authority", literal(`{"intervalSeconds":60,"asOf":"2027-01-15T08:00:00Z","ageSeconds":0}`)),
 		set("extensions", literal(`{"example":"AQ=="}`)),
 	}
 	return []definition{
-		passes("R1-verification", "A head key has signed a verification receipt of 4 KiB.", receiptGives("confirmed", ofVerification, firstList, padded(4096))),
-		passes("R1-all-members", "The receipt has every optional member, and an unknown reason.", receiptGives("confirmed", ofVerification, firstList, allMembers...)),
-		passes("R1-batch", "A head key has signed a batch receipt of 8 KiB.", receiptGives("confirmed", ofBatch, firstList, padded(8192))),
-		refused("R1-suspended", "The province was suspended after the receipt.", receiptGives("indeterminate", ofVerification, laterStatus(national.Suspended))),
-		refused("R1-withdrawn", "The province was withdrawn after the receipt.", receiptGives("indeterminate", ofBatch, laterStatus(national.Withdrawn))),
-		refused("R1-too-large", "A verification receipt has a byte more than 4 KiB.", receiptGives("not-read", ofVerification, firstList, padded(4097))),
-		refused("R1-batch-too-large", "A batch receipt has a byte more than 8 KiB.", receiptGives("not-read", ofBatch, firstList, padded(8193))),
+		passes(
+			"R1-verification",
+			"A head key has signed a verification receipt of 4 KiB.",
+			receiptGives("confirmed", ofVerification, firstList, padded(4096)),
+		),
+		passes(
+			"R1-all-members",
+			"The receipt has every optional member, and an unknown reason.",
+			receiptGives("confirmed", ofVerification, firstList, allMembers...),
+		),
+		passes(
+			"R1-batch",
+			"A head key has signed a batch receipt of 8 KiB.",
+			receiptGives("confirmed", ofBatch, firstList, padded(8192)),
+		),
+		refused(
+			"R1-suspended",
+			"The province was suspended after the receipt.",
+			receiptGives("indeterminate", ofVerification, laterStatus(national.Suspended)),
+		),
+		refused(
+			"R1-withdrawn",
+			"The province was withdrawn after the receipt.",
+			receiptGives("indeterminate", ofBatch, laterStatus(national.Withdrawn)),
+		),
+		refused(
+			"R1-too-large",
+			"A verification receipt has a byte more than 4 KiB.",
+			receiptGives("not-read", ofVerification, firstList, padded(4097)),
+		),
+		refused(
+			"R1-batch-too-large",
+			"A batch receipt has a byte more than 8 KiB.",
+			receiptGives("not-read", ofBatch, firstList, padded(8193)),
+		),
 		refused("R1-other-payload-type", "A receipt is signed as a head.",
 			receiptGives("not-read", ofVerification, firstList, signedAs("application/vnd.hutong.head+json"))),
-		refused("R1-unknown-member", "The receipt has an unknown member.", receiptGives("not-read", ofVerification, firstList, set("holder", "张三"))),
-		refused("R1-unknown-result", "The result is not one of V1.", receiptGives("not-read", ofVerification, firstList, set("result", "genuine"))),
-		refused("R1-version-2", "The receipt has the format version 2.", receiptGives("not-read", ofVerification, firstList, set("formatVersion", 2))),
-		refused("R1-batch-without-position", "A batch receipt lacks its position.", receiptGives("not-read", ofBatch, firstList, drop("position"))),
+		refused(
+			"R1-unknown-member",
+			"The receipt has an unknown member.",
+			receiptGives("not-read", ofVerification, firstList, set("holder", "张三")),
+		),
+		refused(
+			"R1-unknown-result",
+			"The result is not one of V1.",
+			receiptGives("not-read", ofVerification, firstList, set("result", "genuine")),
+		),
+		refused(
+			"R1-version-2",
+			"The receipt has the format version 2.",
+			receiptGives("not-read", ofVerification, firstList, set("formatVersion", 2)),
+		),
+		refused(
+			"R1-batch-without-position",
+			"A batch receipt lacks its position.",
+			receiptGives("not-read", ofBatch, firstList, drop("position")),
+		),
 
-		passes("R2-at-until", "A retired key has signed, and evaluatedAt is its until.", receiptGives("confirmed", ofVerification, retired(start))),
-		passes("R2-batch-at-until", "A retired key has signed, and recorded is its until.", receiptGives("confirmed", ofBatch, retired(start))),
-		refused("R2-after-until", "A retired key has signed, and evaluatedAt is a second after its until.", receiptGives("indeterminate", ofVerification, retired(start-1))),
-		refused("R2-batch-after-until", "A retired key has signed, and recorded is a second after its until.", receiptGives("indeterminate", ofBatch, retired(start-1))),
-		refused("R2-dropped", "A later list drops the retired key.", receiptGives("indeterminate", ofVerification, func(w *world) {
-			retired(start)(w)
-			w.national(accepted, drop("provinces.0.retiredHeadKeys"))
-		})),
+		passes(
+			"R2-at-until",
+			"A retired key has signed, and evaluatedAt is its until.",
+			receiptGives("confirmed", ofVerification, retired(start)),
+		),
+		passes(
+			"R2-batch-at-until",
+			"A retired key has signed, and recorded is its until.",
+			receiptGives("confirmed", ofBatch, retired(start)),
+		),
+		refused(
+			"R2-after-until",
+			"A retired key has signed, and evaluatedAt is a second after its until.",
+			receiptGives("indeterminate", ofVerification, retired(start-1)),
+		),
+		refused(
+			"R2-batch-after-until",
+			"A retired key has signed, and recorded is a second after its until.",
+			receiptGives("indeterminate", ofBatch, retired(start-1)),
+		),
+		refused(
+			"R2-dropped",
+			"A later list drops the retired key.",
+			receiptGives("indeterminate", ofVerification, func(w *world) {
+				retired(start)(w)
+				w.national(accepted, drop("provinces.0.retiredHeadKeys"))
+			}),
+		),
 
-		passes("R3-names-unknown-list", "The receipt names a national list that the reader lacks, but the list in force has its key.",
-			receiptGives("confirmed", ofVerification, firstList, set("evidence.nationalList", 9))),
-		refused("R3-altered", "The result was changed after signing.", receiptGives("refused", ofVerification, firstList, altered)),
-		refused("R3-altered-under-retired-key", "A receipt under a retired key was changed after signing.", receiptGives("refused", ofVerification, retired(start), altered)),
-		refused("R3-key-replaced", "The list that the receipt names has its key, but the list in force does not.", receiptGives("indeterminate", ofVerification, func(w *world) {
-			firstList(w)
-			replacesKey(w)
-		})),
-		refused("R3-unlisted-key", "No list has the key that signed.", receiptGives("indeterminate", ofVerification, firstList, signedBy(key("stranger")))),
-		refused("R3-key-of-another-province", "The receipt names Zhejiang, and Shanghai's head key has signed it.", receiptGives("indeterminate", ofVerification, func(w *world) {
-			w.admit(zhejiang)
-			firstList(w)
-		}, set("province", zhejiang))),
+		passes(
+			"R3-names-unknown-list",
+			"The receipt names a national list that the reader lacks, but the list in force has its key.",
+			receiptGives("confirmed", ofVerification, firstList, set("evidence.nationalList", 9)),
+		),
+		refused(
+			"R3-altered",
+			"The result was changed after signing.",
+			receiptGives("refused", ofVerification, firstList, altered),
+		),
+		refused(
+			"R3-altered-under-retired-key",
+			"A receipt under a retired key was changed after signing.",
+			receiptGives("refused", ofVerification, retired(start), altered),
+		),
+		refused(
+			"R3-key-replaced",
+			"The list that the receipt names has its key, but the list in force does not.",
+			receiptGives("indeterminate", ofVerification, func(w *world) {
+				firstList(w)
+				replacesKey(w)
+			}),
+		),
+		refused(
+			"R3-unlisted-key",
+			"No list has the key that signed.",
+			receiptGives("indeterminate", ofVerification, firstList, signedBy(key("stranger"))),
+		),
+		refused(
+			"R3-key-of-another-province",
+			"The receipt names Zhejiang, and Shanghai's head key has signed it.",
+			receiptGives("indeterminate", ofVerification, func(w *world) {
+				w.admit(zhejiang)
+				firstList(w)
+			}, set("province", zhejiang)),
+		),
 	}
 }

@@ -56,31 +56,91 @@ func certificateStates() []definition {
 		s.logSigned(key("stranger"), nil, certificateEvent(s.authority.Certificate, isRevoked, onDay(8)))
 	}
 	return []definition{
-		passes("V13-revoked-later-proven", "The issuance was recorded a second before the certificate's revocation.", shownNoted(ended, issuanceRecorded(onDay(8)-1, isRevoked))),
-		passes("V13-ended-later", "The certificate was superseded a second after the time of issue.", shownNoted(ended, has(statuslog.StatusSuperseded, later))),
-		passes("V13-before-suspension", "The requested time is before the certificate's suspension.", shownValid(askedBefore(isSuspended))),
-		refused("V13-revoked", "The certificate is revoked from the time of issue.", shownInvalid(revoked, has(isRevoked, timeOfIssue))),
-		refused("V13-revoked-later", "The certificate was revoked a second after the time of issue.", shownUnknown(unconfirmed, has(isRevoked, later))),
-		refused("V13-issuance-too-late", "The issuance was recorded at the time of the certificate's revocation.", shownUnknown(unconfirmed, issuanceRecorded(onDay(8), isRevoked))),
-		refused("V13-before-revocation", "The requested time is before the certificate's revocation, which applies nevertheless.", shownUnknown(unconfirmed, askedBefore(isRevoked))),
-		refused("V13-ended", "The certificate is cancelled from the time of issue.", shownInvalid(revoked, has(isCancelled, timeOfIssue))),
-		refused("V13-suspended", "The certificate is suspended from the time of issue.", shownInvalid(revoked, has(isSuspended, timeOfIssue))),
-		refused("V13-suspended-later", "The certificate was suspended later, and an earlier issuance does not help.", shownUnknown(unconfirmed, issuanceRecorded(onDay(7), isSuspended))),
-		refused("V13-suspended-past-grace", "The certificate is suspended from the time of issue, and the data has expired.", shownUnknown("data-past-grace", func(s *showing) {
-			has(isSuspended, timeOfIssue)(s)
-			s.publish()
-			s.clock += 2 * day
-		})),
-		refused("V13-other", "The certificate has the status other.", shownUnknown(unconfirmed, has(statuslog.StatusOther, timeOfIssue))),
-		refused("V13-in-doubt", "A revocation of the certificate is void.", shownUnknown("status-unknown", voidRevocation)),
-		refused("V13-before-doubt", "The requested time is before a void revocation of the certificate, which applies nevertheless.", shownUnknown("status-unknown", func(s *showing) {
-			voidRevocation(s)
-			s.query.ValidAt = onDay(7)
-		})),
-		refused("V13-doubt-beside-end", "The certificate was superseded later, and a revocation of it is void.", shownUnknown("status-unknown", func(s *showing) {
-			has(statuslog.StatusSuperseded, later)(s)
-			voidRevocation(s)
-		})),
+		passes(
+			"V13-revoked-later-proven",
+			"The issuance was recorded a second before the certificate's revocation.",
+			shownNoted(ended, issuanceRecorded(onDay(8)-1, isRevoked)),
+		),
+		passes(
+			"V13-ended-later",
+			"The certificate was superseded a second after the time of issue.",
+			shownNoted(ended, has(statuslog.StatusSuperseded, later)),
+		),
+		passes(
+			"V13-before-suspension",
+			"The requested time is before the certificate's suspension.",
+			shownValid(askedBefore(isSuspended)),
+		),
+		refused(
+			"V13-revoked",
+			"The certificate is revoked from the time of issue.",
+			shownInvalid(revoked, has(isRevoked, timeOfIssue)),
+		),
+		refused(
+			"V13-revoked-later",
+			"The certificate was revoked a second after the time of issue.",
+			shownUnknown(unconfirmed, has(isRevoked, later)),
+		),
+		refused(
+			"V13-issuance-too-late",
+			"The issuance was recorded at the time of the certificate's revocation.",
+			shownUnknown(unconfirmed, issuanceRecorded(onDay(8), isRevoked)),
+		),
+		refused(
+			"V13-before-revocation",
+			"The requested time is before the certificate's revocation, which applies nevertheless.",
+			shownUnknown(unconfirmed, askedBefore(isRevoked)),
+		),
+		refused(
+			"V13-ended",
+			"The certificate is cancelled from the time of issue.",
+			shownInvalid(revoked, has(isCancelled, timeOfIssue)),
+		),
+		refused(
+			"V13-suspended",
+			"The certificate is suspended from the time of issue.",
+			shownInvalid(revoked, has(isSuspended, timeOfIssue)),
+		),
+		refused(
+			"V13-suspended-later",
+			"The certificate was suspended later, and an earlier issuance does not help.",
+			shownUnknown(unconfirmed, issuanceRecorded(onDay(7), isSuspended)),
+		),
+		refused(
+			"V13-suspended-past-grace",
+			"The certificate is suspended from the time of issue, and the data has expired.",
+			shownUnknown("data-past-grace", func(s *showing) {
+				has(isSuspended, timeOfIssue)(s)
+				s.publish()
+				s.clock += 2 * day
+			}),
+		),
+		refused(
+			"V13-other",
+			"The certificate has the status other.",
+			shownUnknown(unconfirmed, has(statuslog.StatusOther, timeOfIssue)),
+		),
+		refused(
+			"V13-in-doubt",
+			"A revocation of the certificate is void.",
+			shownUnknown("status-unknown", voidRevocation),
+		),
+		refused(
+			"V13-before-doubt",
+			"The requested time is before a void revocation of the certificate, which applies nevertheless.",
+			shownUnknown("status-unknown", func(s *showing) {
+				voidRevocation(s)
+				s.query.ValidAt = onDay(7)
+			}),
+		),
+		refused(
+			"V13-doubt-beside-end",
+			"The certificate was superseded later, and a revocation of it is void.",
+			shownUnknown("status-unknown", func(s *showing) {
+				has(statuslog.StatusSuperseded, later)(s)
+				voidRevocation(s)
+			}),
+		),
 	}
 }
 
@@ -108,11 +168,24 @@ func revocationSources() []definition {
 		}
 	}
 	return []definition{
-		passes("V13-root", "An event revokes the root above the anchor.", shownValid(func(s *showing) { s.log(certificateEvent(s.Root.Certificate, isRevoked, onDay(1))) })),
-		passes("V13-national-orderly-end", "The national list has the certificate with cessationOfOperation after the time of issue.",
-			shownNoted("signer-ended-later", byRoot(certs.CessationOfOperation, timeOfIssue+1))),
-		passes("V13-other-certificate-ended", "Another listed certificate of the key is superseded.", shownValid(otherCertificate(statuslog.StatusSuperseded))),
-		passes("V13-unrelated-authority", "An authority that does not list the key has revoked the certificate.", shownValid(byNeighbour(false))),
+		passes("V13-root", "An event revokes the root above the anchor.", shownValid(func(s *showing) {
+			s.log(certificateEvent(s.Root.Certificate, isRevoked, onDay(1)))
+		})),
+		passes(
+			"V13-national-orderly-end",
+			"The national list has the certificate with cessationOfOperation after the time of issue.",
+			shownNoted("signer-ended-later", byRoot(certs.CessationOfOperation, timeOfIssue+1)),
+		),
+		passes(
+			"V13-other-certificate-ended",
+			"Another listed certificate of the key is superseded.",
+			shownValid(otherCertificate(statuslog.StatusSuperseded)),
+		),
+		passes(
+			"V13-unrelated-authority",
+			"An authority that does not list the key has revoked the certificate.",
+			shownValid(byNeighbour(false)),
+		),
 		refused("V13-ca", "A CA between the anchor and the root is revoked.",
 			shownInvalid(revoked, func(s *showing) {
 				s.log(certificateEvent(s.belowListedCA(certs.Template{}).Certificate, isRevoked, onDay(1)))
@@ -121,17 +194,37 @@ func revocationSources() []definition {
 			s.anchorIsCA(s.Root)
 			s.log(certificateEvent(s.code.carried[0], isRevoked, onDay(1)))
 		})),
-		refused("V13-sources-apart", "A CRL suspends the certificate, and the authority's later valid event does not lift that.", shownInvalid(revoked, func(s *showing) {
-			s.logFromCRLs(certificateEvent(s.authority.Certificate, isSuspended, onDay(1)))
-			s.log(certificateEvent(s.authority.Certificate, isValid, onDay(2)))
-		})),
-		refused("V13-national-hold", "The national list has the certificate on hold from the time of issue.", shownInvalid(revoked, byRoot(certs.CertificateHold, timeOfIssue))),
-		refused("V13-national-unspecified", "The national list has the certificate with the reason unspecified, from after the requested time.", shownUnknown(unconfirmed, func(s *showing) {
-			byRoot(certs.Unspecified, onDay(8))(s)
-			s.query.ValidAt = onDay(7)
-		})),
-		refused("V13-other-certificate-revoked", "Another listed certificate of the key is revoked.", shownUnknown(unconfirmed, otherCertificate(isRevoked))),
-		refused("V13-authority-with-same-key", "Another authority that lists the certificate has revoked it.", shownUnknown(unconfirmed, byNeighbour(true))),
+		refused(
+			"V13-sources-apart",
+			"A CRL suspends the certificate, and the authority's later valid event does not lift that.",
+			shownInvalid(revoked, func(s *showing) {
+				s.logFromCRLs(certificateEvent(s.authority.Certificate, isSuspended, onDay(1)))
+				s.log(certificateEvent(s.authority.Certificate, isValid, onDay(2)))
+			}),
+		),
+		refused(
+			"V13-national-hold",
+			"The national list has the certificate on hold from the time of issue.",
+			shownInvalid(revoked, byRoot(certs.CertificateHold, timeOfIssue)),
+		),
+		refused(
+			"V13-national-unspecified",
+			"The national list has the certificate with the reason unspecified, from after the requested time.",
+			shownUnknown(unconfirmed, func(s *showing) {
+				byRoot(certs.Unspecified, onDay(8))(s)
+				s.query.ValidAt = onDay(7)
+			}),
+		),
+		refused(
+			"V13-other-certificate-revoked",
+			"Another listed certificate of the key is revoked.",
+			shownUnknown(unconfirmed, otherCertificate(isRevoked)),
+		),
+		refused(
+			"V13-authority-with-same-key",
+			"Another authority that lists the certificate has revoked it.",
+			shownUnknown(unconfirmed, byNeighbour(true)),
+		),
 	}
 }
 
@@ -140,25 +233,54 @@ func crlAges() []definition {
 	nextUpdates := func(times ...trust.Time) func(*showing) {
 		return func(s *showing) {
 			for i, t := range times {
-				s.logFromCRLs(expiring(t, eventAbout(statuslog.KindCRL, subjectOfCRL(s.Root.Certificate), isValid, onDay(1)+trust.Time(i))))
+				s.logFromCRLs(expiring(
+					t,
+					eventAbout(statuslog.KindCRL, subjectOfCRL(s.Root.Certificate), isValid, onDay(1)+trust.Time(i)),
+				))
 			}
 		}
 	}
 	return []definition{
-		passes("V14-current", "Now is the next-update of the newest CRL, and an earlier CRL is long past its own.", shownValid(nextUpdates(onDay(2), start))),
+		passes(
+			"V14-current",
+			"Now is the next-update of the newest CRL, and an earlier CRL is long past its own.",
+			shownValid(nextUpdates(onDay(2), start)),
+		),
 		passes("V14-late", "Now is a second after the CRL's next-update.", shownNoted("note", nextUpdates(start-1))),
-		passes("V14-end-of-grace", "Now is the last second of the CRL's grace.", shownNoted("note", nextUpdates(start-usualGrace))),
-		passes("V14-requested-time", "The CRL is past its grace now, but was current at the requested time.", shownValid(func(s *showing) {
-			nextUpdates(onDay(8))(s)
-			s.query.ValidAt = onDay(8)
-		})),
-		passes("V14-certificate-ended", "The CRL is past its grace now, but was current when the certificate ended.", shownValid(func(s *showing) {
-			s.recertify(s.Root, certs.Template{NotAfter: onDay(8)})
-			nextUpdates(onDay(8))(s)
-		})),
-		refused("V14-past-grace", "Now is a second after the CRL's grace.", shownUnknown("crl-unavailable", nextUpdates(start-usualGrace-1))),
-		refused("V14-last-event", "The newest CRL is past its grace, although an earlier one is not.", shownUnknown("crl-unavailable", nextUpdates(start+day, onDay(8)))),
+		passes(
+			"V14-end-of-grace",
+			"Now is the last second of the CRL's grace.",
+			shownNoted("note", nextUpdates(start-usualGrace)),
+		),
+		passes(
+			"V14-requested-time",
+			"The CRL is past its grace now, but was current at the requested time.",
+			shownValid(func(s *showing) {
+				nextUpdates(onDay(8))(s)
+				s.query.ValidAt = onDay(8)
+			}),
+		),
+		passes(
+			"V14-certificate-ended",
+			"The CRL is past its grace now, but was current when the certificate ended.",
+			shownValid(func(s *showing) {
+				s.recertify(s.Root, certs.Template{NotAfter: onDay(8)})
+				nextUpdates(onDay(8))(s)
+			}),
+		),
+		refused(
+			"V14-past-grace",
+			"Now is a second after the CRL's grace.",
+			shownUnknown("crl-unavailable", nextUpdates(start-usualGrace-1)),
+		),
+		refused(
+			"V14-last-event",
+			"The newest CRL is past its grace, although an earlier one is not.",
+			shownUnknown("crl-unavailable", nextUpdates(start+day, onDay(8))),
+		),
 		refused("V14-not-arrived", "The anchor has an address of CRLs, and none has arrived.",
-			shownUnknown("crl-unavailable", func(s *showing) { s.anchor().CRLs = []string{"http://crl.example.cn/root.crl"} })),
+			shownUnknown("crl-unavailable", func(s *showing) {
+				s.anchor().CRLs = []string{"http://crl.example.cn/root.crl"}
+			})),
 	}
 }

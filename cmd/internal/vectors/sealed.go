@@ -28,11 +28,22 @@ func (s *showing) sealedValue(format string, signer ofdtest.Holder) ofdtest.Valu
 	s.query.Format = format
 	s.anchor().Formats = []string{format}
 	s.shareSubjectKey()
-	maker := ofdtest.Holder{Certificate: s.Root.Certify(certs.Template{CommonName: "seal maker"}, key("seal maker").Public()), Key: key("seal maker")}
+	maker := ofdtest.Holder{
+		Certificate: s.Root.Certify(certs.Template{CommonName: "seal maker"}, key("seal maker").Public()),
+		Key:         key("seal maker"),
+	}
 	a := trusttest.BareAnchor("seal-maker", maker.Certificate.Raw)
 	a.Roles = []list.Role{list.RoleSealMaker}
 	s.NewAnchors = append(s.NewAnchors, a)
-	seal := ofdtest.Seal{Version: 4, ID: sealCode, Maker: maker, Signers: [][]byte{signer.Certificate.Raw}, Created: onDay(1), From: onDay(1), Until: start + 365*day}
+	seal := ofdtest.Seal{
+		Version: 4,
+		ID:      sealCode,
+		Maker:   maker,
+		Signers: [][]byte{signer.Certificate.Raw},
+		Created: onDay(1),
+		From:    onDay(1),
+		Until:   start + 365*day,
+	}
 	return ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(panicking{}), Time: timeOfIssue}
 }
 
@@ -42,7 +53,10 @@ func (s *showing) listedSigner() ofdtest.Holder {
 
 // unlistedSigner returns the signer of an unlisted authority, with a certificate from the root.
 func (s *showing) unlistedSigner() ofdtest.Holder {
-	c := s.Root.Certify(certs.Template{CommonName: "stranger", OrganizationCode: unlistedAuthority}, key("stranger").Public())
+	c := s.Root.Certify(
+		certs.Template{CommonName: "stranger", OrganizationCode: unlistedAuthority},
+		key("stranger").Public(),
+	)
 	return ofdtest.Holder{Certificate: c, Key: key("stranger")}
 }
 
@@ -83,33 +97,92 @@ func sealedOFDs() []definition {
 		return logging(eventAbout(statuslog.KindSeal, subjectOfSeal(sealCode), status, since))
 	}
 	return []definition{
-		passes("V1-ofd-valid", "A listed issuer has sealed an OFD licence with an identifier.", shownValid(licence(nil))),
-		refused("V1-ofd-unsigned", "The OFD file has no signature.", shown("not-read", "not-a-credential", func(s *showing) {
-			s.query.Format = "OFD"
-			s.query.Credential = ofdtest.Document("证照标识", usualIdentifier).Zip(panicking{})
-		})),
-		refused("V2-ofd-wrong-signature", "Another key than that of the signer's certificate has signed.", shownInvalid("signature-invalid", func(s *showing) {
-			s.showOFD(ofdtest.Holder{Certificate: s.authority.Certificate, Key: key("stranger")}, "证照标识", usualIdentifier)
-		})),
-		refused("V4-ofd-not-enrolled", "An unlisted authority has sealed its licence.", shownUnknown("issuer-not-enrolled", func(s *showing) {
-			s.showOFD(s.unlistedSigner(), "证照标识", identifierOf(unlistedAuthority))
-		})),
+		passes(
+			"V1-ofd-valid",
+			"A listed issuer has sealed an OFD licence with an identifier.",
+			shownValid(licence(nil)),
+		),
+		refused(
+			"V1-ofd-unsigned",
+			"The OFD file has no signature.",
+			shown("not-read", "not-a-credential", func(s *showing) {
+				s.query.Format = "OFD"
+				s.query.Credential = ofdtest.Document("证照标识", usualIdentifier).Zip(panicking{})
+			}),
+		),
+		refused(
+			"V2-ofd-wrong-signature",
+			"Another key than that of the signer's certificate has signed.",
+			shownInvalid("signature-invalid", func(s *showing) {
+				s.showOFD(
+					ofdtest.Holder{Certificate: s.authority.Certificate, Key: key("stranger")},
+					"证照标识",
+					usualIdentifier,
+				)
+			}),
+		),
+		refused(
+			"V4-ofd-not-enrolled",
+			"An unlisted authority has sealed its licence.",
+			shownUnknown("issuer-not-enrolled", func(s *showing) {
+				s.showOFD(s.unlistedSigner(), "证照标识", identifierOf(unlistedAuthority))
+			}),
+		),
 		refused("V9-ofd-no-format", "The anchor may issue only HT1 codes.",
-			shownUnknown("enrolment-incomplete", licence(func(s *showing, _ ofdtest.Files) { s.anchor().Formats = []string{"HT1"} }))),
-		refused("V10-ofd-altered", "The page was changed after sealing.", shownInvalid("signature-invalid", licence(func(s *showing, files ofdtest.Files) {
-			s.query.Credential = files.With(ofdbuild.PageFile, append(slices.Clone(files.Data(ofdbuild.PageFile)), '\n')).Zip(panicking{})
-		}))),
+			shownUnknown("enrolment-incomplete", licence(func(s *showing, _ ofdtest.Files) {
+				s.anchor().Formats = []string{"HT1"}
+			}))),
+		refused(
+			"V10-ofd-altered",
+			"The page was changed after sealing.",
+			shownInvalid("signature-invalid", licence(func(s *showing, files ofdtest.Files) {
+				s.query.Credential = files.With(
+					ofdbuild.PageFile,
+					append(slices.Clone(files.Data(ofdbuild.PageFile)), '\n'),
+				).Zip(panicking{})
+			})),
+		),
 		refused("V10-ofd-unlisted-maker", "No anchor covers the seal's maker.",
-			shownUnknown("enrolment-incomplete", licence(func(s *showing, _ ofdtest.Files) { s.NewAnchors = s.NewAnchors[:1] }))),
-		refused("V10-ofd-expired", "The metadata ends the licence yesterday.", shownInvalid("expired", licence(nil, "有效期截止日期", "20270114"))),
-		refused("V11-ofd-revoked", "The identifier is revoked.", shownInvalid("credential-revoked", logging(namedEvent(newSubjectKey, usualIdentifier, isRevoked, onDay(8))))),
-		passes("V12-ofd-affirmed", "The file has no identifier, and the log affirms its Signature.xml.", shownValid(func(s *showing) {
-			s.log(affirmationOf(subjectOfFile(newSubjectKey, sm3.Sum(s.showOFD(s.listedSigner()).Data("Doc_0/Signs/Sign_0/Signature.xml")))))
-		})),
+			shownUnknown("enrolment-incomplete", licence(func(s *showing, _ ofdtest.Files) {
+				s.NewAnchors = s.NewAnchors[:1]
+			}))),
+		refused(
+			"V10-ofd-expired",
+			"The metadata ends the licence yesterday.",
+			shownInvalid("expired", licence(nil, "有效期截止日期", "20270114")),
+		),
+		refused(
+			"V11-ofd-revoked",
+			"The identifier is revoked.",
+			shownInvalid(
+				"credential-revoked",
+				logging(namedEvent(newSubjectKey, usualIdentifier, isRevoked, onDay(8))),
+			),
+		),
+		passes(
+			"V12-ofd-affirmed",
+			"The file has no identifier, and the log affirms its Signature.xml.",
+			shownValid(func(s *showing) {
+				s.log(
+					affirmationOf(subjectOfFile(
+						newSubjectKey,
+						sm3.Sum(s.showOFD(s.listedSigner()).Data("Doc_0/Signs/Sign_0/Signature.xml")),
+					)),
+				)
+			}),
+		),
 		refused("V12-ofd-unaffirmed", "The file has no identifier, and the log does not affirm it.",
 			shownUnknown("file-status-not-stated", func(s *showing) { s.showOFD(s.listedSigner()) })),
-		passes("V13-ofd-seal-ended-later", "The seal was cancelled after the sealing.", shownNoted("signer-ended-later", ofSeal(isCancelled, onDay(8)))),
-		refused("V13-ofd-seal-lost", "The seal was lost before the sealing.", shownInvalid("signer-revoked", ofSeal(isRevoked, onDay(2)))),
+		passes(
+			"V13-ofd-seal-ended-later",
+			"The seal was cancelled after the sealing.",
+			shownNoted("signer-ended-later", ofSeal(isCancelled, onDay(8))),
+		),
+		refused(
+			"V13-ofd-seal-lost",
+			"The seal was lost before the sealing.",
+			shownInvalid("signer-revoked", ofSeal(isRevoked, onDay(2))),
+		),
 	}
 }
 
@@ -129,39 +202,71 @@ func sealedPDFs() []definition {
 	}
 	return []definition{
 		passes("V1-pdf-valid", "A listed issuer has sealed a PDF, and the log affirms it.", shownValid(affirmed(nil))),
-		passes("V1-pdf-signed-message", "The affirmed PDF has a signed message in place of a seal.", shownValid(func(s *showing) {
-			s.query.Format = "PDF"
-			s.anchor().Formats = []string{"PDF"}
-			s.shareSubjectKey()
-			s.log(affirmationOf(s.showPDF(ofdtest.Value{Signer: s.listedSigner(), Time: timeOfIssue})))
-		})),
+		passes(
+			"V1-pdf-signed-message",
+			"The affirmed PDF has a signed message in place of a seal.",
+			shownValid(func(s *showing) {
+				s.query.Format = "PDF"
+				s.anchor().Formats = []string{"PDF"}
+				s.shareSubjectKey()
+				s.log(affirmationOf(s.showPDF(ofdtest.Value{Signer: s.listedSigner(), Time: timeOfIssue})))
+			}),
+		),
 		refused("V1-pdf-unsigned", "The PDF has no signature.",
 			shown("not-read", "not-a-credential", func(s *showing) {
 				s.query.Format = "PDF"
 				s.query.Credential = pdftest.Document().Data
 			})),
 		refused("V1-pdf-appended", "A line follows the sealed bytes.",
-			shownUnknown("changed-after-sealing", changed(func(file []byte) []byte { return append(file, "%appended\n"...) }))),
+			shownUnknown("changed-after-sealing", changed(func(file []byte) []byte {
+				return append(file, "%appended\n"...)
+			}))),
 		refused("V4-pdf-not-enrolled", "An unlisted authority has sealed the PDF.",
-			shownUnknown("issuer-not-enrolled", func(s *showing) { s.showPDF(s.sealedValue("PDF", s.unlistedSigner())) })),
+			shownUnknown("issuer-not-enrolled", func(s *showing) {
+				s.showPDF(s.sealedValue("PDF", s.unlistedSigner()))
+			})),
 		refused("V6-pdf-withdrawn", "The anchor was withdrawn before the sealing.",
-			shownInvalid("signer-revoked", affirmed(func(s *showing, _ trust.Subject) { s.beginsPeriod(list.Withdrawn, onDay(2)) }))),
-		refused("V10-pdf-altered", "The page was changed after sealing.", shownInvalid("signature-invalid", changed(pdftest.Alter))),
-		refused("V10-pdf-expired", "The latest affirmation ended a second before now.", shownInvalid("expired", affirmed(func(s *showing, file trust.Subject) {
-			s.log(expiring(start-1, affirmationOf(file)))
-		}))),
-		refused("V11-pdf-revoked", "The affirmed file is revoked.", shownInvalid("credential-revoked", affirmed(func(s *showing, file trust.Subject) {
-			s.log(eventAbout(statuslog.KindFile, file, isRevoked, onDay(8)))
-		}))),
-		refused("V11-pdf-licence-suspended", "The affirmation names a licence that is suspended.", shownInvalid("credential-suspended", affirmed(func(s *showing, file trust.Subject) {
-			linked := affirmationOf(file)
-			linked.Licence = &usualSubject
-			s.log(linked, dayEvent(isSuspended, 8))
-		}))),
+			shownInvalid("signer-revoked", affirmed(func(s *showing, _ trust.Subject) {
+				s.beginsPeriod(list.Withdrawn, onDay(2))
+			}))),
+		refused(
+			"V10-pdf-altered",
+			"The page was changed after sealing.",
+			shownInvalid("signature-invalid", changed(pdftest.Alter)),
+		),
+		refused(
+			"V10-pdf-expired",
+			"The latest affirmation ended a second before now.",
+			shownInvalid("expired", affirmed(func(s *showing, file trust.Subject) {
+				s.log(expiring(start-1, affirmationOf(file)))
+			})),
+		),
+		refused(
+			"V11-pdf-revoked",
+			"The affirmed file is revoked.",
+			shownInvalid("credential-revoked", affirmed(func(s *showing, file trust.Subject) {
+				s.log(eventAbout(statuslog.KindFile, file, isRevoked, onDay(8)))
+			})),
+		),
+		refused(
+			"V11-pdf-licence-suspended",
+			"The affirmation names a licence that is suspended.",
+			shownInvalid("credential-suspended", affirmed(func(s *showing, file trust.Subject) {
+				linked := affirmationOf(file)
+				linked.Licence = &usualSubject
+				s.log(linked, dayEvent(isSuspended, 8))
+			})),
+		),
 		refused("V12-pdf-unaffirmed", "The log does not affirm the PDF.",
-			shownUnknown("file-status-not-stated", func(s *showing) { s.showPDF(s.sealedValue("PDF", s.listedSigner())) })),
-		refused("V13-pdf-certificate-revoked", "The signer's certificate was revoked after the sealing.", shownUnknown("signer-unconfirmed", affirmed(func(s *showing, _ trust.Subject) {
-			s.log(certificateEvent(s.authority.Certificate, isRevoked, onDay(8)))
-		}))),
+			shownUnknown("file-status-not-stated", func(s *showing) {
+				s.showPDF(s.sealedValue("PDF", s.listedSigner()))
+			})),
+		refused(
+			"V13-pdf-certificate-revoked",
+			"The signer's certificate was revoked after the sealing.",
+			shownUnknown("signer-unconfirmed", affirmed(func(s *showing, _ trust.Subject) {
+				s.log(certificateEvent(s.authority.Certificate, isRevoked, onDay(8)))
+			})),
+		),
 	}
 }

@@ -220,7 +220,10 @@ func (c *codeDraft) sign() []byte {
 	} else if len(chain) > 1 {
 		header[33] = chain
 	}
-	claims := map[any]any{uint64(1): c.province, -70001: []any{c.version, c.kind, c.anchor, c.licenceType, c.claimed, c.handle[:], c.face}}
+	claims := map[any]any{
+		uint64(1): c.province,
+		-70001:    []any{c.version, c.kind, c.anchor, c.licenceType, c.claimed, c.handle[:], c.face},
+	}
 	for k, t := range map[uint64]trust.Time{4: c.expires, 5: c.notBefore, 6: c.issued} {
 		if t != 0 {
 			claims[k] = int64(t)
@@ -230,7 +233,10 @@ func (c *codeDraft) sign() []byte {
 	payload := encodeCBOR(c.payload.putInto(claims))
 	c.signed = encodeCBOR([]any{"Signature1", protected, []byte(c.externalAAD), payload})
 	c.signature = must(c.key.SignRaw(c.signed))
-	c.cose = encodeCBOR(cbor.Tag{Number: 18, Content: []any{protected, c.unprotected.putInto(map[any]any{}), payload, c.signature}})
+	c.cose = encodeCBOR(cbor.Tag{
+		Number:  18,
+		Content: []any{protected, c.unprotected.putInto(map[any]any{}), payload, c.signature},
+	})
 	return c.cose
 }
 

@@ -48,24 +48,45 @@ func keysAndSignatures() []definition {
 	spki := key("other").Public().Bytes()
 	offCurve := bytes.Clone(spki)
 	offCurve[len(spki)-1] ^= 1
-	compressed := der.Sequence(spki[2:prefix-3], der.Bits(slices.Concat([]byte{2 + spki[len(spki)-1]&1}, spki[prefix+1:prefix+33])))
-	n, _ := new(big.Int).SetString("fffffffeffffffffffffffffffffffff7203df6b21c6052b53bbf40939d54123", 16) // GB/T 32918.5
+	compressed := der.Sequence(
+		spki[2:prefix-3],
+		der.Bits(slices.Concat([]byte{2 + spki[len(spki)-1]&1}, spki[prefix+1:prefix+33])),
+	)
+	// GB/T 32918.5
+	n, _ := new(big.Int).SetString("fffffffeffffffffffffffffffffffff7203df6b21c6052b53bbf40939d54123", 16)
 	const bad = trust.BadSignature
 	return []definition{
 		firstNational(accepted, "S1-key", "A key is the 91 bytes of a point on the curve.", inEntry("caKey", spki)),
 		firstNational(malformed, "S1-off-curve", "The point of a key is not on the curve.", inEntry("caKey", offCurve)),
 		firstNational(malformed, "S1-compressed", "The point of a key is compressed.", inEntry("caKey", compressed)),
-		firstNational(malformed, "S1-other-curve", "A key names the curve P-256.", inEntry("caKey", replaced(spki, "\x2a\x81\x1c\xcf\x55\x01\x82\x2d", "\x2a\x86\x48\xce\x3d\x03\x01\x07"))),
+		firstNational(
+			malformed,
+			"S1-other-curve",
+			"A key names the curve P-256.",
+			inEntry("caKey", replaced(spki, "\x2a\x81\x1c\xcf\x55\x01\x82\x2d", "\x2a\x86\x48\xce\x3d\x03\x01\x07")),
+		),
 
 		firstHead(accepted, "S2-der", "A head's signature is in DER.", reencoded(derSignature)),
 		firstHead(bad, "S2-raw", "A head's signature is r and s in 64 bytes.", reencoded(func(r, s *big.Int) []byte {
 			return append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...)
 		})),
-		firstHead(bad, "S2-leading-zero", "The r of a head's signature has a needless zero byte.", reencoded(func(r, s *big.Int) []byte {
-			return der.Sequence(der.Element(asn1.TagInteger, []byte{0}, der.BigInt(r)[2:]), der.BigInt(s))
+		firstHead(
+			bad,
+			"S2-leading-zero",
+			"The r of a head's signature has a needless zero byte.",
+			reencoded(func(r, s *big.Int) []byte {
+				return der.Sequence(der.Element(asn1.TagInteger, []byte{0}, der.BigInt(r)[2:]), der.BigInt(s))
+			}),
+		),
+		firstHead(bad, "S2-trailing-byte", "A byte follows a head's signature.", reencoded(func(r, s *big.Int) []byte {
+			return append(derSignature(r, s), 0)
 		})),
-		firstHead(bad, "S2-trailing-byte", "A byte follows a head's signature.", reencoded(func(r, s *big.Int) []byte { return append(derSignature(r, s), 0) })),
-		firstHead(bad, "S2-out-of-range", "A head's signature has s + n in place of s.", reencoded(func(r, s *big.Int) []byte { return derSignature(r, s.Add(s, n)) })),
+		firstHead(
+			bad,
+			"S2-out-of-range",
+			"A head's signature has s + n in place of s.",
+			reencoded(func(r, s *big.Int) []byte { return derSignature(r, s.Add(s, n)) }),
+		),
 	}
 }
 
@@ -81,7 +102,10 @@ func envelopes() []definition {
 	}
 	signatureCount := func(n int) edit {
 		return afterSigning(func(e *dsse.Envelope) {
-			e.Signatures = append(e.Signatures, slices.Repeat([]dsse.Signature{{KeyID: "x", Sig: []byte{0}}}, n-len(e.Signatures))...)
+			e.Signatures = append(
+				e.Signatures,
+				slices.Repeat([]dsse.Signature{{KeyID: "x", Sig: []byte{0}}}, n-len(e.Signatures))...,
+			)
 		})
 	}
 	return []definition{
@@ -93,34 +117,63 @@ func envelopes() []definition {
 			w.head(accepted)
 			w.wantStanding("fresh")
 		}),
-		refused("S3-national-list-too-large", "The envelope of a national list has one byte more than 2 MiB.", func(w *world) {
-			w.national(trust.TooLarge)
-			w.padTo(2<<20 + 1)
-			w.wantUnavailable()
-		}),
+		refused(
+			"S3-national-list-too-large",
+			"The envelope of a national list has one byte more than 2 MiB.",
+			func(w *world) {
+				w.national(trust.TooLarge)
+				w.padTo(2<<20 + 1)
+				w.wantUnavailable()
+			},
+		),
 		firstNational(accepted, "S3-most-signatures", "An envelope has 64 signatures.", signatureCount(64)),
 		firstNational(malformed, "S3-too-many-signatures", "An envelope has 65 signatures.", signatureCount(65)),
-		firstHead(malformed, "S3-payload-type", "A head is signed with the payload type of a trust list.", signedAs(list.PayloadType)),
+		firstHead(
+			malformed,
+			"S3-payload-type",
+			"A head is signed with the payload type of a trust list.",
+			signedAs(list.PayloadType),
+		),
 
-		firstNational(accepted, "S4-others-ignored", "A wrong signature of a listed key and one of an unknown key precede the right ones.",
-			signedBy(key("other"), nationalKey(0), nationalKey(1)), afterSigning(func(e *dsse.Envelope) {
+		firstNational(
+			accepted,
+			"S4-others-ignored",
+			"A wrong signature of a listed key and one of an unknown key precede the right ones.",
+			signedBy(key("other"), nationalKey(0), nationalKey(1)),
+			afterSigning(func(e *dsse.Envelope) {
 				e.Signatures = slices.Insert(e.Signatures, 0, signature(nationalKey(0), []byte("another message")))
-			})),
+			}),
+		),
 		firstNational(missed, "S4-payload-alone", "A signature covers the payload alone.",
 			afterSigning(func(e *dsse.Envelope) { e.Signatures[0] = signature(nationalKey(0), e.Payload) })),
-		firstHead(trust.BadSignature, "S4-other-payload-type", "A head's signature covers another payload type than the envelope states.",
-			signedAs(list.PayloadType), inEnvelope(set("payloadType", head.PayloadType))),
+		firstHead(
+			trust.BadSignature,
+			"S4-other-payload-type",
+			"A head's signature covers another payload type than the envelope states.",
+			signedAs(list.PayloadType),
+			inEnvelope(set("payloadType", head.PayloadType)),
+		),
 		firstNational(missed, "S4-other-keyid", "A right signature has the key id of another listed key.",
 			inEnvelope(set("signatures.0.keyid", nationalKey(2).Public().ID()))),
 		firstNational(missed, "S4-upper-case-keyid", "A right signature has its key id in upper case.",
 			afterSigning(func(e *dsse.Envelope) { e.Signatures[0].KeyID = strings.ToUpper(e.Signatures[0].KeyID) })),
 
-		firstNational(accepted, "S5-met", "The last and the first of three keys meet a threshold of 2.", signedByNational(2, 0)),
+		firstNational(
+			accepted,
+			"S5-met",
+			"The last and the first of three keys meet a threshold of 2.",
+			signedByNational(2, 0),
+		),
 		firstNational(missed, "S5-missed", "One key has signed, and the threshold is 2.", signedByNational(0)),
-		firstNational(missed, "S5-signed-twice", "One key has made two different signatures, and the threshold is 2.", signedByNational(0, 0),
+		firstNational(
+			missed,
+			"S5-signed-twice",
+			"One key has made two different signatures, and the threshold is 2.",
+			signedByNational(0, 0),
 			afterSigning(func(e *dsse.Envelope) {
 				e.Signatures[1].Sig = must(nationalKey(0).Sign(dsse.PAE(e.PayloadType, e.Payload)))
-			})),
+			}),
+		),
 		firstNational(missed, "S5-unsigned", "An envelope has no signature.", signedBy()),
 	}
 }

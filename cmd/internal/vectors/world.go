@@ -26,8 +26,9 @@ const (
 )
 
 var (
-	start  = trust.TimeOf(time.Date(2027, 1, 15, 8, 0, 0, 0, time.UTC))
-	handle = trusttest.Handle{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16} // of the credential that most vectors ask about
+	start = trust.TimeOf(time.Date(2027, 1, 15, 8, 0, 0, 0, time.UTC))
+	// of the credential that most vectors ask about
+	handle = trusttest.Handle{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
 
 	keyring trusttest.Keyring
 	made    = map[string]any{} // see shared
@@ -58,8 +59,13 @@ type world struct {
 }
 
 func newWorld() *world {
-	root := shared("root", func() *trusttest.CA { return trusttest.NewWorld(trusttest.Config{Time: start, Keys: &keyring}).Root })
-	w := &world{World: trusttest.NewWorld(trusttest.Config{Time: start, Keys: &keyring, Roots: [][]byte{root.Certificate.Raw}}), clock: start}
+	root := shared("root", func() *trusttest.CA {
+		return trusttest.NewWorld(trusttest.Config{Time: start, Keys: &keyring}).Root
+	})
+	w := &world{
+		World: trusttest.NewWorld(trusttest.Config{Time: start, Keys: &keyring, Roots: [][]byte{root.Certificate.Raw}}),
+		clock: start,
+	}
 	w.Root = root
 	w.province = w.admit(shanghai)
 	return w

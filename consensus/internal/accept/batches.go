@@ -19,7 +19,11 @@ func (a *Verifier) AppendBatch(ctx context.Context, q Batch) (_ state.Reply, err
 		}
 	}
 	if s.Operator {
-		return state.Reply{}, trust.Refuse(trust.UnknownKey, "batch %d of %s claims the operator's signature: only the cluster creates such batches", s.Number, s.Authority)
+		return state.Reply{}, trust.Refuse(
+			trust.UnknownKey,
+			"batch %d of %s claims the operator's signature: only the cluster creates such batches",
+			s.Number, s.Authority,
+		)
 	}
 	verify := func(tx *state.ReadTx) (any, error) {
 		verified, err := leader.VerifyBatch(tx.View, s, a.cfg.Now())
@@ -28,5 +32,7 @@ func (a *Verifier) AppendBatch(ctx context.Context, q Batch) (_ state.Reply, err
 		}
 		return &state.AppendBatches{Now: a.cfg.Now(), Batches: [][]byte{verified.Raw()}}, nil
 	}
-	return a.cfg.Backlog.Do(ctx, backlog.Signed(s), func(ctx context.Context) (state.Reply, error) { return a.cfg.Proposer.Write(ctx, verify) })
+	return a.cfg.Backlog.Do(ctx, backlog.Signed(s), func(ctx context.Context) (state.Reply, error) {
+		return a.cfg.Proposer.Write(ctx, verify)
+	})
 }

@@ -27,7 +27,12 @@ type findingsKey struct{ list, grounds trust.Digest }
 const maxEvaluated = 64
 
 // find returns the findings about a list under a national list.
-func (e *evaluator) find(ctx context.Context, d *list.Document, entry *national.Province, n *national.Document) (list.Findings, error) {
+func (e *evaluator) find(
+	ctx context.Context,
+	d *list.Document,
+	entry *national.Province,
+	n *national.Document,
+) (list.Findings, error) {
 	select {
 	case e.turn <- struct{}{}:
 		defer func() { <-e.turn }()
@@ -51,7 +56,13 @@ func (e *evaluator) find(ctx context.Context, d *list.Document, entry *national.
 
 // NewList computes everything that apply needs to know about a trust list. verified lists the indexes of stored leaves that verify
 // under the list's new keys. A hostile list can take seconds here, but does not delay other writes.
-func (a *Verifier) NewList(ctx context.Context, tx *state.ReadTx, p *registry.Province, doc *list.Document, verified []uint64) (*state.NewList, error) {
+func (a *Verifier) NewList(
+	ctx context.Context,
+	tx *state.ReadTx,
+	p *registry.Province,
+	doc *list.Document,
+	verified []uint64,
+) (*state.NewList, error) {
 	findings, err := a.evaluator.find(ctx, doc, p.Entry, tx.View.National)
 	if err != nil {
 		return nil, err
@@ -70,7 +81,11 @@ func (a *Verifier) NewList(ctx context.Context, tx *state.ReadTx, p *registry.Pr
 		return nil, fmt.Errorf("counting the log of %s under trust list %d: %w", p.Code, doc.Number, err)
 	}
 	if n.Counted == nil && p.Log.Size > 0 && !p.Local { // counting them in apply would block all writes
-		return nil, trust.Refuse(trust.TooCostly, "too many leaves of the log of %s would not count under its trust list %d", p.Code, doc.Number)
+		return nil, trust.Refuse(
+			trust.TooCostly,
+			"too many leaves of the log of %s would not count under its trust list %d",
+			p.Code, doc.Number,
+		)
 	}
 	return n, nil
 }
@@ -103,7 +118,11 @@ func compare(tx *state.ReadTx, p *registry.Province, doc *list.Document, n *stat
 }
 
 // newFindings evaluates again the trust lists that the national list n affects or puts back in force.
-func (a *Verifier) newFindings(ctx context.Context, tx *state.ReadTx, n *national.Document) (all []state.NewFindings, err error) {
+func (a *Verifier) newFindings(
+	ctx context.Context,
+	tx *state.ReadTx,
+	n *national.Document,
+) (all []state.NewFindings, err error) {
 	for _, code := range tx.View.Codes() {
 		held := tx.View.Provinces[code].List
 		var doc *list.Document

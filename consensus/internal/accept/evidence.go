@@ -28,7 +28,8 @@ func (a *Verifier) AcceptProof(ctx context.Context, proof evidence.Proof) (state
 func checkProof(n *national.Document, entry *national.Province, p *registry.Province, proof *evidence.Proof) error {
 	switch {
 	case p.Local:
-		return trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside", entry.Code)
+		return trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside",
+			entry.Code)
 	case p.Head == nil:
 		return trust.Refuse(trust.Incomplete, "no head of %s is stored", entry.Code)
 	}
@@ -40,7 +41,8 @@ func checkProof(n *national.Document, entry *national.Province, p *registry.Prov
 		return err
 	}
 	if first.Epoch != entry.Epoch {
-		return trust.Refuse(trust.WrongEpoch, "heads of epoch %d of %s, which is in %d", first.Epoch, entry.Code, entry.Epoch)
+		return trust.Refuse(trust.WrongEpoch, "heads of epoch %d of %s, which is in %d",
+			first.Epoch, entry.Code, entry.Epoch)
 	}
 	return nil
 }

@@ -24,7 +24,14 @@ type checkedLeaf struct {
 // verifyLeaves verifies the signatures of leaves that h pins, and returns the indexes of those that fail under l. These leaves are
 // stored, within the quota, but do not count. A malformed leaf is a refusal. h is nil for leaves that the national list pins, which
 // have no quota. A key's span plays no part here: a leaf outside it does not count either, but its events stay void in a new epoch.
-func (a *Verifier) verifyLeaves(tx *state.ReadTx, p *registry.Province, h *head.Document, l *pinnedList, from uint64, leaves [][]byte) ([]uint64, error) {
+func (a *Verifier) verifyLeaves(
+	tx *state.ReadTx,
+	p *registry.Province,
+	h *head.Document,
+	l *pinnedList,
+	from uint64,
+	leaves [][]byte,
+) ([]uint64, error) {
 	if len(leaves) == 0 {
 		return nil, nil
 	}
@@ -117,5 +124,10 @@ func checkLeaf(of signersOf, raw []byte) (none checkedLeaf, _ error) {
 		return none, err
 	}
 	key := of(s.Authority).Signer(s.Meta(leaf.Position))
-	return checkedLeaf{position: leaf.Position, batch: s.Digest, size: len(raw), signed: key != nil && s.Verify(key)}, nil
+	return checkedLeaf{
+		position: leaf.Position,
+		batch:    s.Digest,
+		size:     len(raw),
+		signed:   key != nil && s.Verify(key),
+	}, nil
 }

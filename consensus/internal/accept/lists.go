@@ -123,7 +123,11 @@ func (a *Verifier) PublishList(ctx context.Context, q List) (state.Reply, error)
 			return nil, err
 		}
 		if !p.Local {
-			return nil, trust.Refuse(trust.ForeignProvince, "the lists of %s come from its own cluster, this is the one of %s", doc.Province, a.cfg.Own)
+			return nil, trust.Refuse(
+				trust.ForeignProvince,
+				"the lists of %s come from its own cluster, this is the one of %s",
+				doc.Province, a.cfg.Own,
+			)
 		}
 		if err := doc.CheckSigned(entry); err != nil {
 			return nil, err
@@ -154,7 +158,10 @@ func (a *Verifier) BasisOf(tx *state.ReadTx, p *registry.Province, l *list.Docum
 // markExcess proposes MarkLeaves commands until the remaining indexes fit into the command with the list. It returns those.
 func (a *Verifier) markExcess(ctx context.Context, p *registry.Province, verified []uint64) ([]uint64, error) {
 	for len(verified) > state.MaxVerifiedLeaves {
-		_, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{Province: p.Code, Verified: verified[:state.MaxVerifiedLeaves]})
+		_, err := a.cfg.Proposer.Commit(ctx, &state.MarkLeaves{
+			Province: p.Code,
+			Verified: verified[:state.MaxVerifiedLeaves],
+		})
 		if err != nil {
 			return nil, fmt.Errorf("marking verified leaves of %s: %w", p.Code, err)
 		}

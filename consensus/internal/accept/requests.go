@@ -60,11 +60,25 @@ type Update struct {
 
 // UpdateOf returns the request for u.
 func UpdateOf(u registry.Update) Update {
-	return Update{Province: u.Province, Head: u.Head, List: u.List, From: u.From, Leaves: u.Leaves, verified: u.Verified}
+	return Update{
+		Province: u.Province,
+		Head:     u.Head,
+		List:     u.List,
+		From:     u.From,
+		Leaves:   u.Leaves,
+		verified: u.Verified,
+	}
 }
 
 func (u Update) value() registry.Update {
-	return registry.Update{Province: u.Province, Head: u.Head, Verified: u.verified, List: u.List, From: u.From, Leaves: u.Leaves}
+	return registry.Update{
+		Province: u.Province,
+		Head:     u.Head,
+		Verified: u.verified,
+		List:     u.List,
+		From:     u.From,
+		Leaves:   u.Leaves,
+	}
 }
 
 // Leaves asks to stage the leaves of an update without accepting its head.

@@ -34,7 +34,9 @@ func (a *Verifier) stageLeaves(ctx context.Context, u *parsedUpdate) error {
 // dropStaged drops a province's staged leaves in several commands, so that other writes can interleave.
 func (a *Verifier) dropStaged(ctx context.Context, u *parsedUpdate) error {
 	for {
-		reply, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) { return a.verifyStage(tx, u, u.From, nil) })
+		reply, err := a.cfg.Proposer.Write(ctx, func(tx *state.ReadTx) (any, error) {
+			return a.verifyStage(tx, u, u.From, nil)
+		})
 		if err == nil {
 			err = a.cfg.Source.WaitApplied(ctx, reply.Index)
 		}
@@ -114,7 +116,14 @@ func (a *Verifier) verifyStage(tx *state.ReadTx, u *parsedUpdate, from uint64, l
 	if err != nil {
 		return nil, err
 	}
-	return &state.StageLeaves{Now: a.cfg.Now(), Province: u.Province, List: pinned.Digest, From: from, Leaves: leaves, Unverified: unverified}, nil
+	return &state.StageLeaves{
+		Now:        a.cfg.Now(),
+		Province:   u.Province,
+		List:       pinned.Digest,
+		From:       from,
+		Leaves:     leaves,
+		Unverified: unverified,
+	}, nil
 }
 
 // verifyPin verifies what pins the first size leaves: the head of u, or else the national list. It returns the trust list under which to
@@ -126,7 +135,11 @@ func (a *Verifier) verifyPin(tx *state.ReadTx, u *parsedUpdate, size uint64) (*r
 		case err != nil:
 			return nil, nil, err
 		case p.MissingLog == nil || size > p.MissingLog.Size:
-			return nil, nil, trust.Refuse(trust.Malformed, "leaves of %s without a head, and the national list does not pin them as missing", u.Province)
+			return nil, nil, trust.Refuse(
+				trust.Malformed,
+				"leaves of %s without a head, and the national list does not pin them as missing",
+				u.Province,
+			)
 		case p.List == nil:
 			return p, &pinnedList{brought: new(list.Document)}, nil
 		}

@@ -45,7 +45,11 @@ func (b *unauthenticatedQuota) charge(code trust.Province, bytes int64, now trus
 	usage := b.used[code]
 	usage.bytes = max(0, usage.bytes-unauthenticatedRate*max(0, int64(now-usage.at)))
 	if usage.bytes+bytes > UnauthenticatedBurst {
-		return trust.Refuse(trust.UnauthenticatedLeaves, "the log of %s continues with unsigned or replayed batches: its head key may be stolen", code)
+		return trust.Refuse(
+			trust.UnauthenticatedLeaves,
+			"the log of %s continues with unsigned or replayed batches: its head key may be stolen",
+			code,
+		)
 	}
 	if b.used == nil {
 		b.used = make(map[trust.Province]unauthenticatedUsage)

@@ -23,7 +23,12 @@ func (a *Verifier) AcceptUpdate(ctx context.Context, q Update) (state.Reply, err
 
 // withUpdate parses an update and calls process. It calls onHead, which may be nil, before it parses the trust list. Updates of one
 // province run one at a time, or their staged leaves would mix.
-func (a *Verifier) withUpdate(ctx context.Context, q Update, onHead func(context.Context, *head.Document) error, process func(context.Context, *parsedUpdate) error) error {
+func (a *Verifier) withUpdate(
+	ctx context.Context,
+	q Update,
+	onHead func(context.Context, *head.Document) error,
+	process func(context.Context, *parsedUpdate) error,
+) error {
 	unlock, err := a.Lock(ctx, q.Province)
 	if err != nil {
 		return err
@@ -75,7 +80,13 @@ func (a *Verifier) stillRefused(h *head.Document) error {
 }
 
 // VerifyUpdate returns the command that accepts u or records a contradiction, or nil if u is already accepted. h and l are parsed from u.
-func (a *Verifier) VerifyUpdate(ctx context.Context, tx *state.ReadTx, u registry.Update, h *head.Document, l *list.Document) (any, error) {
+func (a *Verifier) VerifyUpdate(
+	ctx context.Context,
+	tx *state.ReadTx,
+	u registry.Update,
+	h *head.Document,
+	l *list.Document,
+) (any, error) {
 	return a.verifyUpdate(ctx, tx, &parsedUpdate{u, h, l})
 }
 
@@ -143,14 +154,21 @@ func (a *Verifier) verifyUpdate(ctx context.Context, tx *state.ReadTx, u *parsed
 // verifyHead checks the head's signature under the national list in force, and that it succeeds the accepted head. A validly signed head
 // that contradicts the accepted one proves equivocation, and that proof must outlive this leader. So verifyHead then returns no error but
 // the command that stores both heads, and stillRefused refuses the update afterwards.
-func (a *Verifier) verifyHead(tx *state.ReadTx, u *parsedUpdate) (*registry.Province, *state.RecordEquivocation, error) {
+func (a *Verifier) verifyHead(
+	tx *state.ReadTx,
+	u *parsedUpdate,
+) (*registry.Province, *state.RecordEquivocation, error) {
 	h := u.head
 	entry, p, err := tx.View.Member(u.Province)
 	if err != nil {
 		return nil, nil, err
 	}
 	if p.Local && tx.View.Recovering == nil {
-		return nil, nil, trust.Refuse(trust.ForeignProvince, "the heads of %s are signed here and not accepted from outside", u.Province)
+		return nil, nil, trust.Refuse(
+			trust.ForeignProvince,
+			"the heads of %s are signed here and not accepted from outside",
+			u.Province,
+		)
 	}
 	if u.Verified, err = h.Verify(entry, u.Verified); err != nil {
 		return nil, nil, err
@@ -175,15 +193,22 @@ func (a *Verifier) verifyHead(tx *state.ReadTx, u *parsedUpdate) (*registry.Prov
 }
 
 // verifyList returns the list that the head pins. It verifies l, or uses the stored list if l is nil.
-func (a *Verifier) verifyList(tx *state.ReadTx, p *registry.Province, h *head.Document, l *list.Document) (*pinnedList, error) {
+func (a *Verifier) verifyList(
+	tx *state.ReadTx,
+	p *registry.Province,
+	h *head.Document,
+	l *list.Document,
+) (*pinnedList, error) {
 	if l == nil {
 		if p.List == nil || p.List.Digest != h.TrustList.Digest {
-			return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), which is not stored", p.Code, h.TrustList.Number, h.TrustList.Digest.Short())
+			return nil, trust.Refuse(trust.Incomplete, "the head of %s pins trust list %d (%s), which is not stored",
+				p.Code, h.TrustList.Number, h.TrustList.Digest.Short())
 		}
 		return &pinnedList{Digest: p.List.Digest, held: p.List}, nil
 	}
 	if l.Digest != h.TrustList.Digest {
-		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", p.Code, l.Digest.Short(), h.TrustList.Digest.Short())
+		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
+			p.Code, l.Digest.Short(), h.TrustList.Digest.Short())
 	}
 	if err := l.CheckSigned(p.Entry); err != nil {
 		return nil, err
@@ -221,7 +246,8 @@ func tailOf(tx *state.ReadTx, u registry.Update, h *head.Document) (*tail, error
 		}
 	}
 	if u.From > base.Size() {
-		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d", u.Province, u.From, base.Size())
+		return nil, trust.Refuse(trust.Incomplete, "leaves of %s from %d, the log is stored up to %d",
+			u.Province, u.From, base.Size())
 	}
 	t := &tail{stage: stage, from: base.Size(), leaves: after(u, base)}
 	_, err = base.Extend(t.leaves, h.Log.Size, h.Log.Root)

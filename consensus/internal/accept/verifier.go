@@ -39,9 +39,11 @@ type Config struct {
 	Proposer Proposer
 
 	// Only a province's own cluster has these.
-	Own        trust.Province
-	Backlog    *backlog.Limiter                            // admits the batches of authorities
-	NoticeLost func(context.Context, *head.Document) error // starts a recovery if the head is an own one that the cluster has lost
+	Own trust.Province
+	// admits the batches of authorities
+	Backlog *backlog.Limiter
+	// starts a recovery if the head is an own one that the cluster has lost
+	NoticeLost func(context.Context, *head.Document) error
 }
 
 // A Verifier verifies input and proposes it. It runs on the leader and is safe for concurrent use.

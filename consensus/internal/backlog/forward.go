@@ -93,7 +93,9 @@ func (r *ForwardLimiter) queue(w *Write) (isNext bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.signed = append(r.signed, w)
-	return !slices.ContainsFunc(r.signed, func(o *Write) bool { return o.authority == w.authority && o.number < w.number })
+	return !slices.ContainsFunc(r.signed, func(o *Write) bool {
+		return o.authority == w.authority && o.number < w.number
+	})
 }
 
 func (r *ForwardLimiter) dequeue(w *Write) {

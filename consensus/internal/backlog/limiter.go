@@ -34,7 +34,8 @@ const (
 	quietInterval = time.Second
 )
 
-var errBacklog = fmt.Errorf("%w: earlier status changes have not yet reached the other nodes and provinces", state.ErrBusy)
+var errBacklog = fmt.Errorf("%w: earlier status changes have not yet reached the other nodes and provinces",
+	state.ErrBusy)
 
 // A Limiter admits writes to the own status log. It is safe for concurrent use.
 type Limiter struct {
@@ -71,7 +72,11 @@ func New(progress func() Progress) *Limiter {
 
 // Do calls commit once w is admitted, and returns its results. If w is not admitted in time, Do returns state.ErrBusy.
 // commit gets the deadline of ctx but not its cancellation: a writer that hangs up would otherwise log events that are never counted.
-func (g *Limiter) Do(ctx context.Context, w Write, commit func(context.Context) (state.Reply, error)) (reply state.Reply, err error) {
+func (g *Limiter) Do(
+	ctx context.Context,
+	w Write,
+	commit func(context.Context) (state.Reply, error),
+) (reply state.Reply, err error) {
 	if err := ctx.Err(); err != nil {
 		return reply, fmt.Errorf("%w: %v", state.ErrBusy, err)
 	}

@@ -71,7 +71,14 @@ var bulk = batch("bulk", 0, 4096, revoked)
 
 func TestOrder(t *testing.T) {
 	run(t, func(t *testing.T, f *fixture) {
-		writes := []Write{bulk, batch("a", 1, 4096, valid), batch("b", 1, 4096, revoked), batch("c", 1, 4096, valid), batch("c", 2, 1, revoked), batch("d", 1, 1, revoked)}
+		writes := []Write{
+			bulk,
+			batch("a", 1, 4096, valid),
+			batch("b", 1, 4096, revoked),
+			batch("c", 1, 4096, valid),
+			batch("c", 2, 1, revoked),
+			batch("d", 1, 1, revoked),
+		}
 		for _, w := range writes {
 			go f.write(w)
 			synctest.Wait()
@@ -105,7 +112,8 @@ func TestFullWindowOpens(t *testing.T) {
 				n++
 			}
 			if err := f.write(batch("other", 0, 1, valid)); n != 15 || err != nil {
-				t.Errorf("%d small revocations passed, then another authority got %v, want 15 (one share) and nil", n, err)
+				t.Errorf("%d small revocations passed, then another authority got %v, want 15 (one share) and nil",
+					n, err)
 			}
 			open(f)
 			time.Sleep(2 * pollInterval)
@@ -270,7 +278,12 @@ func TestGreedyAuthority(t *testing.T) {
 	}{
 		{"large revocations", bulk, batch("a", 1, 9, revoked), 1},
 		{"small revocations", batch("bulk", 0, 1, revoked), batch("a", 1, 9, revoked), 1},
-		{"a revocation among other changes", bulk, Unsigned("a", append(make([]statuslog.Event, 99), statuslog.Event{Status: revoked})), 1},
+		{
+			"a revocation among other changes",
+			bulk,
+			Unsigned("a", append(make([]statuslog.Event, 99), statuslog.Event{Status: revoked})),
+			1,
+		},
 		{"another change", bulk, batch("a", 1, 9, valid), 5},
 	} {
 		run(t, func(t *testing.T, f *fixture) {

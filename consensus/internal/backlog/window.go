@@ -71,7 +71,8 @@ func (n *window) limit() int {
 
 // fits reports whether w may be admitted. The last write may exceed a limit, so that no batch is too large to pass.
 func (n *window) fits(w Write) bool {
-	if (w.small && (n.small[w.authority] == 0 || n.bytes < n.share())) || (w.rank() == smallRevocation && n.urgent < n.share()) {
+	if (w.small && (n.small[w.authority] == 0 || n.bytes < n.share())) ||
+		(w.rank() == smallRevocation && n.urgent < n.share()) {
 		return true
 	}
 	return n.committing < maxCommitting && (n.progress.Provinces == 0 || (n.bytes < n.limit() && n.age() < horizon))

@@ -19,7 +19,11 @@ import (
 // must overlap, so the recovery needs a response from every province that may have confirmed: each that was admitted at any time since the
 // last stored own head. Majorities on both sides would overlap too, but would slow down every publication to speed up a rare event at which
 // an operator is present.
-func (s *Recoverer) awaited(v *registry.View, responded map[trust.Province]bool, highest map[trust.Province]*head.Document) string {
+func (s *Recoverer) awaited(
+	v *registry.View,
+	responded map[trust.Province]bool,
+	highest map[trust.Province]*head.Document,
+) string {
 	since := "the beginning"
 	then := (*national.Document)(nil)
 	if own := v.Provinces[v.Own]; own != nil && own.Head != nil {
@@ -40,9 +44,14 @@ func (s *Recoverer) awaited(v *registry.View, responded map[trust.Province]bool,
 	}
 	switch {
 	case missing != nil:
-		return fmt.Sprintf("waiting for %s: changes that were published since %s may exist only there. If a province cannot answer, "+
-			"`hutong cluster give-up CODE` accepts their loss", strings.Join(missing, ", "), since)
-	case v.OtherProvinces() == 0 && !slices.ContainsFunc(v.Recovering.Without, func(code trust.Province) bool { return code != v.Own }):
+		return fmt.Sprintf(
+			"waiting for %s: changes that were published since %s may exist only there. If a province cannot answer, "+
+				"`hutong cluster give-up CODE` accepts their loss",
+			strings.Join(missing, ", "),
+			since,
+		)
+	case v.OtherProvinces() == 0 &&
+		!slices.ContainsFunc(v.Recovering.Without, func(code trust.Province) bool { return code != v.Own }):
 		return "the national list names no other admitted province; restore with --no-other-province to state that there is none"
 	}
 	return ""
@@ -65,7 +74,12 @@ func (s *Recoverer) awaitedMirrors(v *registry.View) (names []string, waiting st
 	if s.cfg.Mirrors == nil || own == nil {
 		return nil, ""
 	}
-	now := progress{since: v.Recovering.Since, national: v.National.Sequence, leaves: own.Log.Size, staged: own.Staged.Size}
+	now := progress{
+		since:    v.Recovering.Since,
+		national: v.National.Sequence,
+		leaves:   own.Log.Size,
+		staged:   own.Staged.Size,
+	}
 	if own.Head != nil {
 		now.head = own.Head.Digest
 	}
@@ -74,7 +88,8 @@ func (s *Recoverer) awaitedMirrors(v *registry.View) (names []string, waiting st
 		s.progressAt = time.Now()
 	}
 	if names = s.cfg.Mirrors(v); len(names) > 0 && time.Since(s.progressAt) < mirrorTimeout {
-		waiting = fmt.Sprintf("waiting up to %s for the mirrors %s, which may have the last changes", mirrorTimeout, strings.Join(names, ", "))
+		waiting = fmt.Sprintf("waiting up to %s for the mirrors %s, which may have the last changes",
+			mirrorTimeout, strings.Join(names, ", "))
 	}
 	return names, waiting
 }
@@ -103,5 +118,6 @@ func admittedSince(entry *national.Province, then *national.Document) bool {
 			periods = periods[min(len(old.History), len(periods)):]
 		}
 	}
-	return entry.Status == national.Admitted || slices.ContainsFunc(periods, func(p national.Period) bool { return p.Status == national.Admitted })
+	return entry.Status == national.Admitted ||
+		slices.ContainsFunc(periods, func(p national.Period) bool { return p.Status == national.Admitted })
 }

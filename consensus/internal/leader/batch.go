@@ -14,7 +14,8 @@ func VerifyBatch(v *registry.View, s *statuslog.SignedBatch, now trust.Time) (no
 	own := v.Provinces[v.Own]
 	switch {
 	case s.Province != v.Own:
-		return none, trust.Refuse(trust.ForeignProvince, "status batch of %s, this is the registry of %s", s.Province, v.Own)
+		return none, trust.Refuse(trust.ForeignProvince, "status batch of %s, this is the registry of %s",
+			s.Province, v.Own)
 	case v.National == nil:
 		return none, trust.Refuse(trust.NotReady, "no national list has been accepted")
 	case own == nil || own.List == nil:

@@ -75,7 +75,9 @@ type clockComparison struct {
 // winner returns a voter whose clock agrees with a majority of all voters, or "". Without such a majority, or with a single voter, the
 // other provinces decide. It prefers self, to avoid needless leadership transfers.
 func (q *clockComparison) winner() string {
-	ids := slices.SortedFunc(maps.Keys(q.ahead), func(a, b string) int { return cmp.Or(q.agreeing(b)-q.agreeing(a), cmp.Compare(a, b)) })
+	ids := slices.SortedFunc(maps.Keys(q.ahead), func(a, b string) int {
+		return cmp.Or(q.agreeing(b)-q.agreeing(a), cmp.Compare(a, b))
+	})
 	if _, votes := q.ahead[q.self]; votes {
 		ids = slices.Insert(ids, 0, q.self)
 	}

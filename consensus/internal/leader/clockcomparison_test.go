@@ -36,7 +36,14 @@ func TestWhoseClockIsUsed(t *testing.T) {
 		{"a node alone, contradicted", ahead{"a": 0}, 1, 31 * time.Second, true, ""},
 		{"a node alone, confirmed", ahead{"a": 0}, 1, 30 * time.Second, true, "a"},
 	} {
-		q := clockComparison{self: "a", ahead: c.ahead, voters: c.voters, limit: 30 * time.Second, behind: c.behind, known: c.known}
+		q := clockComparison{
+			self:   "a",
+			ahead:  c.ahead,
+			voters: c.voters,
+			limit:  30 * time.Second,
+			behind: c.behind,
+			known:  c.known,
+		}
 		if got := q.winner(); got != c.want {
 			t.Errorf("%s: answer() = %q, want %q", c.name, got, c.want)
 		}
@@ -71,14 +78,26 @@ func TestOnSelf(t *testing.T) {
 		q                       clockComparison
 		confirmed, contradicted bool
 	}{
-		"one liar":                    {clockComparison{ahead: offsets{"a": 0, "b": h, "c": 0}}, true, false},
-		"one liar, one down":          {clockComparison{ahead: offsets{"a": 0, "b": h}}, false, false},
-		"one voter and the provinces": {clockComparison{ahead: offsets{"a": 0, "b": h}, behind: h, known: true}, false, true},
-		"a majority":                  {clockComparison{ahead: offsets{"a": 0, "b": -h, "c": -h}}, false, true},
-		"within skew":                 {clockComparison{ahead: offsets{"a": 0, "b": time.Minute, "c": time.Minute}}, true, false},
-		"the provinces break a tie":   {clockComparison{ahead: offsets{"a": 0, "b": h, "c": -h}, known: true}, true, false},
-		"no samples after a jump":     {clockComparison{ahead: offsets{"a": 0}, known: true}, false, false},
-		"a non-voter":                 {clockComparison{ahead: offsets{"b": h, "c": h}}, false, true},
+		"one liar":           {clockComparison{ahead: offsets{"a": 0, "b": h, "c": 0}}, true, false},
+		"one liar, one down": {clockComparison{ahead: offsets{"a": 0, "b": h}}, false, false},
+		"one voter and the provinces": {
+			clockComparison{ahead: offsets{"a": 0, "b": h}, behind: h, known: true},
+			false,
+			true,
+		},
+		"a majority": {clockComparison{ahead: offsets{"a": 0, "b": -h, "c": -h}}, false, true},
+		"within skew": {
+			clockComparison{ahead: offsets{"a": 0, "b": time.Minute, "c": time.Minute}},
+			true,
+			false,
+		},
+		"the provinces break a tie": {
+			clockComparison{ahead: offsets{"a": 0, "b": h, "c": -h}, known: true},
+			true,
+			false,
+		},
+		"no samples after a jump": {clockComparison{ahead: offsets{"a": 0}, known: true}, false, false},
+		"a non-voter":             {clockComparison{ahead: offsets{"b": h, "c": h}}, false, true},
 	} {
 		c.q.self = "a"
 		c.q.voters = 3

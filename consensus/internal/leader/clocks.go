@@ -52,9 +52,13 @@ type Clocks struct {
 
 // newClocks returns the Clocks of a node that has just started, and registers its call.
 func newClocks(cfg replica.Config, core *replica.Replica) *Clocks {
-	transport.Handle(core.Calls().Table(), callClock, func(context.Context, string, transport.Nothing) (clockResponse, error) {
-		return clockResponse{UnixMilli: cfg.Clock().UnixMilli()}, nil
-	})
+	transport.Handle(
+		core.Calls().Table(),
+		callClock,
+		func(context.Context, string, transport.Nothing) (clockResponse, error) {
+			return clockResponse{UnixMilli: cfg.Clock().UnixMilli()}, nil
+		},
+	)
 	return &Clocks{cfg: cfg, core: core, opened: time.Now()}
 }
 
@@ -72,7 +76,8 @@ func (c *Clocks) Doubt(v *registry.View) string {
 	if behind < 0 {
 		word = "ahead of"
 	}
-	return fmt.Sprintf("this node's clock is %s %s the median of the other provinces'; it signs nothing", behind.Abs().Round(time.Second), word)
+	return fmt.Sprintf("this node's clock is %s %s the median of the other provinces'; it signs nothing",
+		behind.Abs().Round(time.Second), word)
 }
 
 func (c *Clocks) peerClock() (behind time.Duration, known bool) {
@@ -103,19 +108,29 @@ func (c *Clocks) Check(ctx context.Context) error {
 	}
 	switch {
 	case q.known && q.behind < -q.limit:
-		return trust.Refuse(trust.NotReady, "the clocks of this cluster are %s ahead of the median of the other provinces'; a write made now could not be published before that time",
-			q.behind.Abs().Round(time.Second))
+		return trust.Refuse(
+			trust.NotReady,
+			"the clocks of this cluster are %s ahead of the median of the other provinces'; a write made now could not be published before that time",
+			q.behind.Abs().Round(time.Second),
+		)
 	case winner == c.cfg.NodeID && !q.known && c.awaitsPeers(v):
-		return fmt.Errorf("%w yet: after a long idle period this node first compares its clock with other provinces'", state.ErrNoLeader)
+		return fmt.Errorf("%w yet: after a long idle period this node first compares its clock with other provinces'",
+			state.ErrNoLeader)
 	case winner == c.cfg.NodeID:
 		return nil
 	case winner != "":
 		c.resign(ctx, winner, q.ahead[winner])
-		return fmt.Errorf("%w: the former leader's clock is %s off that of %s, with which most agree", state.ErrNoLeader, q.ahead[winner].Abs().Round(time.Second), winner)
+		return fmt.Errorf("%w: the former leader's clock is %s off that of %s, with which most agree",
+			state.ErrNoLeader, q.ahead[winner].Abs().Round(time.Second), winner)
 	case 2*len(q.ahead) <= q.voters:
 		return fmt.Errorf("%w: %d of %d nodes have reported their time", state.ErrNoLeader, len(q.ahead), q.voters)
 	}
-	return trust.Refuse(trust.NotReady, "the clocks of this cluster differ by more than %s, and neither a majority of them nor the other provinces say which is right: %s", q.limit, q.text())
+	return trust.Refuse(
+		trust.NotReady,
+		"the clocks of this cluster differ by more than %s, and neither a majority of them nor the other provinces say which is right: %s",
+		q.limit,
+		q.text(),
+	)
 }
 
 // checkStamp rejects a command if the clock has jumped since the command got its time, because Check covers only the current time. The
@@ -134,14 +149,22 @@ func (c *Clocks) checkStamp(body any) error {
 // vote returns the current ballot and its winner.
 func (c *Clocks) vote(v *registry.View) (q clockComparison, winner string) {
 	voters := c.core.Voters()
-	q = clockComparison{self: c.cfg.NodeID, voters: len(voters), limit: limitOf(v), ahead: c.samples.offsets(c.cfg.NodeID, voters, c.cfg.Clock())}
+	q = clockComparison{
+		self:   c.cfg.NodeID,
+		voters: len(voters),
+		limit:  limitOf(v),
+		ahead:  c.samples.offsets(c.cfg.NodeID, voters, c.cfg.Clock()),
+	}
 	q.behind, q.known = c.peerClock()
 	return q, q.winner()
 }
 
 // awaitsPeers reports whether the registry was idle for long and the time of other provinces may still arrive.
 func (c *Clocks) awaitsPeers(v *registry.View) bool {
-	if c.cfg.PeerClock == nil || v.Newest == 0 || v.OtherProvinces() < enoughPeers || c.cfg.Now() < v.Newest+trust.Time(maxIdle/time.Second) {
+	if c.cfg.PeerClock == nil ||
+		v.Newest == 0 ||
+		v.OtherProvinces() < enoughPeers ||
+		c.cfg.Now() < v.Newest+trust.Time(maxIdle/time.Second) {
 		return false
 	}
 	return time.Since(c.opened) < peerWait
@@ -160,17 +183,21 @@ func (c *Clocks) readClocks(ctx context.Context, since time.Time) {
 
 // poll samples the clocks of all other members. It evaluates each response at once, so a dead member delays no result.
 func (c *Clocks) poll(ctx context.Context) {
-	transport.Poll(ctx, replica.Without(replica.IDs(c.core.Servers()), c.cfg.NodeID), func(ctx context.Context, id string) (clockResponse, error) {
-		// read first, so that a jump during the call invalidates the sample
-		sent := time.Now()
-		own := c.cfg.Clock()
-		r, err := transport.Ask[clockResponse](ctx, c.core.Calls(), id, callClock, transport.Nothing{})
-		if err == nil {
-			c.samples.record(id, time.UnixMilli(r.UnixMilli), own, sent, time.Now())
-			c.judge()
-		}
-		return r, err
-	})
+	transport.Poll(
+		ctx,
+		replica.Without(replica.IDs(c.core.Servers()), c.cfg.NodeID),
+		func(ctx context.Context, id string) (clockResponse, error) {
+			// read first, so that a jump during the call invalidates the sample
+			sent := time.Now()
+			own := c.cfg.Clock()
+			r, err := transport.Ask[clockResponse](ctx, c.core.Calls(), id, callClock, transport.Nothing{})
+			if err == nil {
+				c.samples.record(id, time.UnixMilli(r.UnixMilli), own, sent, time.Now())
+				c.judge()
+			}
+			return r, err
+		},
+	)
 }
 
 // resign transfers leadership to a member whose clock is right.
@@ -179,7 +206,8 @@ func (c *Clocks) resign(ctx context.Context, to string, ahead time.Duration) {
 		return
 	}
 	defer c.resigning.Unlock()
-	c.cfg.Logger.Error("this node's clock is wrong: it transfers leadership", "to", to, "their_clock_ahead", ahead.Round(time.Second))
+	c.cfg.Logger.Error("this node's clock is wrong: it transfers leadership",
+		"to", to, "their_clock_ahead", ahead.Round(time.Second))
 	if err := c.core.Transfer(ctx, to); err != nil {
 		c.cfg.Logger.Warn("leadership was not transferred", "to", to, "error", err)
 	}

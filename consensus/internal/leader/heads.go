@@ -160,7 +160,8 @@ func untilOverdueChanges(p *registry.Province, now time.Time) time.Duration {
 	for i, s := range p.OwnHeartbeats {
 		interval := p.List.HeartbeatIntervals[i].Interval
 		late := s.OverdueAt(interval, at)
-		if late != published[i].OverdueAt(interval, p.Head.Issued) || s.Latest.IsZero() != published[i].Latest.IsZero() {
+		if late != published[i].OverdueAt(interval, p.Head.Issued) ||
+			s.Latest.IsZero() != published[i].Latest.IsZero() {
 			return 0
 		}
 		if !late {

@@ -72,7 +72,8 @@ func (l *loop) run(ctx context.Context) error {
 		select {
 		case leads := <-l.core.Raft().LeaderCh():
 			l.core.Announce()
-			for ; leads; leads = l.core.LeadsAfter(ctx, RetryInterval) { // no election signals the end of a transient failure
+			// no election signals the end of a transient failure
+			for ; leads; leads = l.core.LeadsAfter(ctx, RetryInterval) {
 				err := l.lead(ctx)
 				if err == nil {
 					break
@@ -156,7 +157,8 @@ func (l *loop) step(ctx context.Context, signer *signer) time.Duration {
 		signer.wait()
 		now := l.cfg.Now()
 		_, err := l.Proposer.Commit(ctx, &state.ResetTime{Now: now})
-		l.cfg.Logger.Warn("the registry's time was in the future and has been reset", "was", tx.View.Newest, "is", now, "error", err)
+		l.cfg.Logger.Warn("the registry's time was in the future and has been reset",
+			"was", tx.View.Newest, "is", now, "error", err)
 	}
 	return signer.signIfDue(ctx, tx)
 }

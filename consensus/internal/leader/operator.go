@@ -90,7 +90,9 @@ func (o *Operator) Append(ctx context.Context, q Events) (state.Reply, error) {
 		l.name = fmt.Sprint(l.name, " ", q.Number)
 		l.flush = func(all []*write) { o.flushAs(authority, partsOf(all), q.Number) }
 	}
-	return o.backlog.Do(ctx, backlog.Unsigned(authority, events), func(ctx context.Context) (state.Reply, error) { return o.proposer.queue.do(ctx, l, w) })
+	return o.backlog.Do(ctx, backlog.Unsigned(authority, events), func(ctx context.Context) (state.Reply, error) {
+		return o.proposer.queue.do(ctx, l, w)
+	})
 }
 
 // A part is the share of a batch under one idempotency key. All its writes have the same events.
@@ -99,7 +101,11 @@ type part struct {
 	writes []*write
 }
 
-var keyReused = state.Reply{Outcome: state.Refused, Code: trust.KeyReused, Detail: "the idempotency key was used for other events"}
+var keyReused = state.Reply{
+	Outcome: state.Refused,
+	Code:    trust.KeyReused,
+	Detail:  "the idempotency key was used for other events",
+}
 
 // partsOf returns one part for each write. Writes with the same key share a part, or are rejected if their events differ.
 func partsOf(all []*write) (parts []*part) {
@@ -162,7 +168,11 @@ func (o *Operator) flush(authority string, parts []*part) {
 		}
 		return
 	}
-	failParts(parts, state.Reply{}, fmt.Errorf("%w: the number of %s changed %d times", state.ErrBusy, authority, maxAttempts))
+	failParts(
+		parts,
+		state.Reply{},
+		fmt.Errorf("%w: the number of %s changed %d times", state.ErrBusy, authority, maxAttempts),
+	)
 }
 
 // flushAs tries each part alone as the batch with a number, so at most one succeeds.
@@ -224,7 +234,8 @@ func (o *Operator) appendNumbered(authority string, parts []*part, number uint64
 		}
 	}
 	if c.Signed, err = batch.Sign(o.cfg.OperatorKey); errors.Is(err, sm2sig.ErrUnavailable) {
-		return state.Reply{}, fmt.Errorf("%w: %v", state.ErrBusy, sm2sig.ErrUnavailable) // not a refusal, or flush would try each part
+		// not a refusal, or flush would try each part
+		return state.Reply{}, fmt.Errorf("%w: %v", state.ErrBusy, sm2sig.ErrUnavailable)
 	} else if err != nil {
 		return state.Refusal(err)
 	}

@@ -69,7 +69,10 @@ func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, e
 		tx.Close()
 		if err != nil && !caughtUp {
 			if e := p.core.Barrier(ctx); e != nil {
-				return state.Reply{}, fmt.Errorf("%w (this node, which may be behind, would have rejected the write: %v)", e, err)
+				return state.Reply{}, fmt.Errorf(
+					"%w (this node, which may be behind, would have rejected the write: %v)",
+					e, err,
+				)
 			}
 			caughtUp = true
 			continue
@@ -92,7 +95,13 @@ func (p *Proposer) Write(ctx context.Context, verify func(*state.ReadTx) (any, e
 func (p *Proposer) proposeGrouped(ctx context.Context, body any) (state.Reply, error) {
 	switch c := body.(type) {
 	case *state.AppendBatches:
-		l := mergeGroup{name: "batches", width: batchesInFlight, maxItems: state.MaxBatches, maxBytes: maxMergedBytes, flush: p.flushBatches}
+		l := mergeGroup{
+			name:     "batches",
+			width:    batchesInFlight,
+			maxItems: state.MaxBatches,
+			maxBytes: maxMergedBytes,
+			flush:    p.flushBatches,
+		}
 		return p.queue.do(ctx, l, &write{batch: c, items: 1, size: len(c.Batches[0])})
 	case *state.AcceptUpdate:
 		if err := p.updates.wait(ctx); err != nil {
@@ -185,7 +194,8 @@ func (p *Proposer) proposePieces(ctx context.Context, command []byte) (reply sta
 		}
 		reply, err = p.core.Apply(ctx, entry)
 		if piece.Index+1 < piece.Count && errors.Is(err, state.ErrUnknownOutcome) { // only the last piece has an effect
-			err = fmt.Errorf("%w: piece %d of %d of a large write: %v", state.ErrNoLeader, piece.Index+1, piece.Count, err)
+			err = fmt.Errorf("%w: piece %d of %d of a large write: %v",
+				state.ErrNoLeader, piece.Index+1, piece.Count, err)
 		}
 		if err != nil || reply.Outcome != state.Applied {
 			return reply, err

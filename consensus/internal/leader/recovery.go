@@ -126,12 +126,23 @@ func (s *Recoverer) step(ctx context.Context, tx *state.ReadTx) time.Duration {
 	switch {
 	case u.Stuck:
 	case found.Problem == "" && !hasUnpublishedLeaves(tx.View):
-		finish := &state.FinishRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(tx.View), HighestHeads: found.HighestHeads, Mirrors: mirrors}
+		finish := &state.FinishRecovery{
+			Now:          s.cfg.Now(),
+			Basis:        state.BasisOf(tx.View),
+			HighestHeads: found.HighestHeads,
+			Mirrors:      mirrors,
+		}
 		if _, err = s.proposer.Commit(ctx, finish); err == nil {
-			s.cfg.Logger.Info("this cluster has recovered", "responses", len(responses), "highest_heads", len(found.HighestHeads), "without", u.Without)
+			s.cfg.Logger.Info("this cluster has recovered",
+				"responses", len(responses), "highest_heads", len(found.HighestHeads), "without", u.Without)
 		}
 	case found.Problem != u.Problem || found.Stuck || hasUnpublishedLeaves(tx.View):
-		_, err = s.proposer.Commit(ctx, &state.StartRecovery{Now: s.cfg.Now(), Basis: state.BasisOf(tx.View), Problem: found.Problem, Stuck: found.Stuck})
+		_, err = s.proposer.Commit(ctx, &state.StartRecovery{
+			Now:     s.cfg.Now(),
+			Basis:   state.BasisOf(tx.View),
+			Problem: found.Problem,
+			Stuck:   found.Stuck,
+		})
 		s.cfg.Logger.Warn("this cluster is recovering", "why", u.Why, "waits_for", found.Problem, "stuck", found.Stuck)
 	}
 	if err != nil {
@@ -168,8 +179,11 @@ type Findings struct {
 // operator ends both delays by giving up.
 func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (f Findings) {
 	if number := LaterNational(v, responses); number > 0 {
-		f.Problem = fmt.Sprintf("heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new epoch; if no peer has it, an operator must publish it",
-			number, v.National.Sequence)
+		f.Problem = fmt.Sprintf(
+			"heads name national list %d, this cluster has %d: it is being fetched, as it may have begun a new epoch; if no peer has it, an operator must publish it",
+			number,
+			v.National.Sequence,
+		)
 		return f
 	}
 	responded := map[trust.Province]bool{}
@@ -189,12 +203,20 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 				return f
 			}
 			if underDroppedKey(v, h) && !slices.Contains(v.Recovering.Without, t.Province) {
-				dropped = fmt.Sprintf("%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new epoch from the log of that province helps",
-					t.Province, h.Sequence, h.Province)
+				dropped = fmt.Sprintf(
+					"%s has head %d of %s under a key that is no longer listed; unless the coordinator lists that key until the recovery ends, only a new epoch from the log of that province helps",
+					t.Province,
+					h.Sequence,
+					h.Province,
+				)
 			}
 			if pinsTruncatedLeaves(v, h) && !slices.Contains(v.Recovering.Without, v.Own) {
-				truncated = fmt.Sprintf("a new epoch has truncated published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer show --doubts` "+
-					"at a node of %s lists them. `hutong cluster give-up %s` accepts that they are valid here until the authorities send them again", t.Province, v.Own)
+				truncated = fmt.Sprintf(
+					"a new epoch has truncated published leaves that this cluster has lost. Their revocations are unknown here; `hutong issuer show --doubts` "+
+						"at a node of %s lists them. `hutong cluster give-up %s` accepts that they are valid here until the authorities send them again",
+					t.Province,
+					v.Own,
+				)
 			}
 			err = s.follows(v, h)
 			refusal, _ := trust.AsRefusal(err)
@@ -214,16 +236,24 @@ func (s *Recoverer) Evaluate(v *registry.View, responses []replica.HeadReport) (
 		}
 		f.HighestHeads = append(f.HighestHeads, h.Raw)
 		if code == v.Own {
-			f.Problem = fmt.Sprintf("head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new epoch of the national list helps",
-				h.Sequence, code, h.Log.Size)
+			f.Problem = fmt.Sprintf(
+				"head %d of %s and its %d leaves are being fetched; if neither a peer nor a file exported by another site has them, only a new epoch of the national list helps",
+				h.Sequence,
+				code,
+				h.Log.Size,
+			)
 		}
 	}
 	if f.Problem == "" && !v.Recovering.NoOtherProvince {
 		f.Problem = cmp.Or(dropped, s.awaited(v, responded, highest), truncated)
 	}
 	if own := v.Provinces[v.Own]; f.Problem == "" && own != nil && own.MissingLog != nil {
-		f.Problem = fmt.Sprintf("the %d leaves that the national list pins are being fetched; if they do not continue the %d of this cluster, "+
-			"replace the mirrors' tokens and restore again; only if nobody has them must the coordinator start an epoch from a shorter log", own.MissingLog.Size, own.Log.Size)
+		f.Problem = fmt.Sprintf(
+			"the %d leaves that the national list pins are being fetched; if they do not continue the %d of this cluster, "+
+				"replace the mirrors' tokens and restore again; only if nobody has them must the coordinator start an epoch from a shorter log",
+			own.MissingLog.Size,
+			own.Log.Size,
+		)
 	}
 	return f
 }
@@ -252,7 +282,8 @@ func pinsTruncatedLeaves(v *registry.View, h *head.Document) bool {
 	if err != nil || h.Province != v.Own || h.Epoch >= entry.Epoch || entry.LogState == nil {
 		return false
 	}
-	return h.Log.Size > entry.LogState.Size && (p.Head == nil || (p.Head.Epoch < entry.Epoch && h.Log.Size > p.Head.Log.Size))
+	return h.Log.Size > entry.LogState.Size &&
+		(p.Head == nil || (p.Head.Epoch < entry.Epoch && h.Log.Size > p.Head.Log.Size))
 }
 
 // LaterNational returns the number of a newer national list that must exist, or 0. It must exist if a head of this cluster names it, or

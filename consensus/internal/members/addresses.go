@@ -55,7 +55,8 @@ func (a *addressBook) load(dir *datadir.Dir, log *slog.Logger) {
 		err = strictjson.Unmarshal(raw, &stored)
 	}
 	if err != nil {
-		log.Warn("the member addresses of the last start cannot be read; using those that the cluster committed", "error", err)
+		log.Warn("the member addresses of the last start cannot be read; using those that the cluster committed",
+			"error", err)
 		return
 	}
 	a.stored = stored
@@ -174,7 +175,12 @@ func (a *addressBook) flush(dir *datadir.Dir) error {
 func (n *Peers) FollowConfiguration() error {
 	moved, err := n.addresses.follow(n.cfg.Data, n.cfg.Servers(), n.agreed())
 	for id, m := range moved {
-		n.cfg.Logger.Warn("the configuration gives a member a new address, which applies until the cluster agrees on one", "member", id, "was", string(m.From), "now", string(m.To))
+		n.cfg.Logger.Warn(
+			"the configuration gives a member a new address, which applies until the cluster agrees on one",
+			"member", id,
+			"was", string(m.From),
+			"now", string(m.To),
+		)
 	}
 	return err
 }
@@ -188,7 +194,8 @@ func (n *Peers) commitMoves(ctx context.Context) {
 		}
 		s.Address = at
 		if err := n.core.SetServer(ctx, s); err != nil {
-			n.cfg.Logger.Warn("the cluster has not agreed on a member's new address yet", "member", string(s.ID), "address", string(at), "error", err)
+			n.cfg.Logger.Warn("the cluster has not agreed on a member's new address yet",
+				"member", string(s.ID), "address", string(at), "error", err)
 			return
 		}
 		n.cfg.Logger.Info("the cluster agreed on a member's new address", "member", string(s.ID), "address", string(at))

@@ -40,12 +40,17 @@ func TestAddressesOfTheConfiguration(t *testing.T) {
 			var book addressBook
 			book.load(dir, slog.New(slog.DiscardHandler))
 			server := raft.Server{ID: "n1", Address: raft.ServerAddress(s.agreed)}
-			moved, err := book.follow(dir, []raft.Server{{ID: "n1", Address: raft.ServerAddress(s.configured)}}, []raft.Server{server})
+			moved, err := book.follow(
+				dir,
+				[]raft.Server{{ID: "n1", Address: raft.ServerAddress(s.configured)}},
+				[]raft.Server{server},
+			)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if got := book.of(server); string(got) != s.want {
-				t.Errorf("%s: at start %d n1 is looked for at %s, want %s (moved: %v)", name, i+1, got, s.want, maps.Collect(maps.All(moved)))
+				t.Errorf("%s: at start %d n1 is looked for at %s, want %s (moved: %v)",
+					name, i+1, got, s.want, maps.Collect(maps.All(moved)))
 			}
 		}
 	}
@@ -82,7 +87,11 @@ func TestStoppedNodeKnowsWhoMoved(t *testing.T) {
 	dir := consensustest.Must(datadir.Claim(vfs.NewMem(), "data", datadir.Identity{}))
 	member := func(at raft.ServerAddress) []raft.Server { return []raft.Server{{ID: "n2", Address: at}} }
 	open := func(configured raft.ServerAddress) *Peers {
-		cfg := replica.Config{NodeID: "n1", Members: []replica.Member{{ID: "n2", Address: string(configured)}}, Logger: slog.New(slog.DiscardHandler)}
+		cfg := replica.Config{
+			NodeID:  "n1",
+			Members: []replica.Member{{ID: "n2", Address: string(configured)}},
+			Logger:  slog.New(slog.DiscardHandler),
+		}
 		return OpenPeers(replica.New(cfg), PeersConfig{Config: cfg, Offline: member(from), Data: dir})
 	}
 	for _, configured := range []raft.ServerAddress{from, to} {

@@ -55,18 +55,27 @@ func (n *Peers) decide(h hello, since uint64) result {
 	at := raft.ServerAddress(h.Address)
 	switch agreed, err := replica.Find(n.agreed(), h.ID); {
 	case h.Version != protocolVersion:
-		return resultf(statusUnknown, "%.64q uses cluster protocol %d, %s uses %d: install the same version of hutong on all nodes",
-			h.ID, h.Version, own.Node, protocolVersion)
+		return resultf(
+			statusUnknown,
+			"%.64q uses cluster protocol %d, %s uses %d: install the same version of hutong on all nodes",
+			h.ID, h.Version, own.Node, protocolVersion,
+		)
 	case h.Cluster != own.Cluster:
-		return resultf(statusUnknown, "it belongs to cluster %s, %s to cluster %s", h.Cluster.Short(), own.Node, own.Cluster.Short())
+		return resultf(statusUnknown, "it belongs to cluster %s, %s to cluster %s",
+			h.Cluster.Short(), own.Node, own.Cluster.Short())
 	case n.records.Removed(h.ID):
 		return resultf(statusRemoved, "%s was removed from the cluster", h.ID)
 	case !slices.Contains(replica.IDs(n.Servers()), h.ID):
 		return resultf(statusUnknown, "%.100q is not a member of the cluster", h.ID)
 	case err == nil && !n.addresses.mayBeAt(agreed, at) && h.Agreed <= n.agreedIndex():
-		return resultf(statusElsewhere, "the cluster knows %s at %s, this process claims to be at %.100q", h.ID, n.addresses.of(agreed), at)
+		return resultf(statusElsewhere, "the cluster knows %s at %s, this process claims to be at %.100q",
+			h.ID, n.addresses.of(agreed), at)
 	case h.Founding && own.Founding && !h.Admitted && known.IsZero() && h.Origin != own.Origin:
-		return resultf(statusUnknown, "%s and %s were not restored from the same backup with the same options; restore one file on all nodes", h.ID, own.Node)
+		return resultf(
+			statusUnknown,
+			"%s and %s were not restored from the same backup with the same options; restore one file on all nodes",
+			h.ID, own.Node,
+		)
 	case !known.IsZero() && known != h.Incarnation:
 		return resultf(statusWiped, "%s knows %s with another data directory", own.Node, h.ID)
 	case n.processes.observe(h.ID, h.Process, since):

@@ -55,7 +55,11 @@ type timedReport struct {
 // AutopilotConfig returns the thresholds. Dead servers are never cleaned up.
 func (d *delegate) AutopilotConfig() *autopilot.Config {
 	c := d.cfg.Autopilot
-	return &autopilot.Config{LastContactThreshold: c.LastContact, MaxTrailingLogs: c.MaxTrailing, ServerStabilizationTime: c.Stabilization}
+	return &autopilot.Config{
+		LastContactThreshold:    c.LastContact,
+		MaxTrailingLogs:         c.MaxTrailing,
+		ServerStabilizationTime: c.Stabilization,
+	}
 }
 
 // NotifyState stores s and logs changes of health. A new member is logged only if it is unhealthy.
@@ -71,7 +75,10 @@ func (d *delegate) NotifyState(s *autopilot.State) {
 }
 
 // FetchServerStats polls the members. For an unreachable one it ages the last report, which autopilot would otherwise keep unchanged.
-func (d *delegate) FetchServerStats(ctx context.Context, servers map[raft.ServerID]*autopilot.Server) map[raft.ServerID]*autopilot.ServerStats {
+func (d *delegate) FetchServerStats(
+	ctx context.Context,
+	servers map[raft.ServerID]*autopilot.Server,
+) map[raft.ServerID]*autopilot.ServerStats {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(d.ctx, cancel)()
@@ -85,7 +92,11 @@ func (d *delegate) FetchServerStats(ctx context.Context, servers map[raft.Server
 	for id := range servers {
 		stats[id] = &autopilot.ServerStats{LastContact: never}
 		if r, ok := d.last[string(id)]; ok {
-			stats[id] = &autopilot.ServerStats{LastContact: r.Contact + time.Since(r.at), LastTerm: r.LastTerm, LastIndex: r.LastIndex}
+			stats[id] = &autopilot.ServerStats{
+				LastContact: r.Contact + time.Since(r.at),
+				LastTerm:    r.LastTerm,
+				LastIndex:   r.LastIndex,
+			}
 		}
 	}
 	return stats

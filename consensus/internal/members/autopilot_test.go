@@ -18,9 +18,14 @@ import (
 func TestPromoter(t *testing.T) {
 	now := time.Now()
 	server := func(s autopilot.RaftState, healthy bool, since time.Duration) *autopilot.ServerState {
-		return &autopilot.ServerState{State: s, Health: autopilot.ServerHealth{Healthy: healthy, StableSince: now.Add(-since)}}
+		return &autopilot.ServerState{
+			State:  s,
+			Health: autopilot.ServerHealth{Healthy: healthy, StableSince: now.Add(-since)},
+		}
 	}
-	conf := (&delegate{cfg: replica.Config{Autopilot: replica.Autopilot{Stabilization: 10 * time.Second}}}).AutopilotConfig()
+	conf := (&delegate{
+		cfg: replica.Config{Autopilot: replica.Autopilot{Stabilization: 10 * time.Second}},
+	}).AutopilotConfig()
 	if conf.CleanupDeadServers {
 		t.Error("dead nodes are removed by themselves, want never")
 	}

@@ -16,8 +16,10 @@ import (
 )
 
 const (
-	checkTimeout = 2 * time.Second        // for one handshake of a membership check
-	minBackoff   = 200 * time.Millisecond // between the membership checks of a node that does not participate; doubles up to checkTimeout
+	// for one handshake of a membership check
+	checkTimeout = 2 * time.Second
+	// between the membership checks of a node that does not participate; doubles up to checkTimeout
+	minBackoff = 200 * time.Millisecond
 )
 
 // Run gets this node admitted and then checks periodically that the others still accept it, until ctx is done. It returns a StopError if
@@ -28,8 +30,11 @@ func (n *Peers) Run(ctx context.Context) error {
 	}
 	others := replica.Without(replica.IDs(n.cfg.Servers()), n.cfg.NodeID)
 	if stale := slices.DeleteFunc(others, func(id string) bool { return !n.records.Removed(id) }); len(stale) > 0 {
-		n.cfg.Logger.Warn("the configuration names nodes that were removed from the cluster; they are ignored", "members", strings.Join(stale, ", "),
-			"remedy", "`hutong province pack` writes a bundle with the current members; install it")
+		n.cfg.Logger.Warn(
+			"the configuration names nodes that were removed from the cluster; they are ignored",
+			"members", strings.Join(stale, ", "),
+			"remedy", "`hutong province pack` writes a bundle with the current members; install it",
+		)
 	}
 	n.core.Supervisor().Go(func() error { return n.logUnreachable(ctx) })
 	n.core.Supervisor().Go(func() error { return n.stayConnected(ctx) })
@@ -67,19 +72,27 @@ func (n *Peers) checkMembership(ctx context.Context) (unmet []string, err error)
 	if n.records.Removed(self) {
 		return nil, excluded(replica.ExitRemoved, "%s was removed from the cluster", self)
 	}
-	results := transport.Poll(ctx, replica.Without(replica.IDs(servers), self), func(_ context.Context, id string) (result, error) {
-		s, _ := replica.Find(servers, id)
-		_, _, res, err := n.dial(s.Address, forCheck, checkTimeout)
-		if err != nil {
-			n.cfg.Logger.Debug("membership check failed", "member", id, "error", err)
-		}
-		return res, err
-	})
+	results := transport.Poll(
+		ctx,
+		replica.Without(replica.IDs(servers), self),
+		func(_ context.Context, id string) (result, error) {
+			s, _ := replica.Find(servers, id)
+			_, _, res, err := n.dial(s.Address, forCheck, checkTimeout)
+			if err != nil {
+				n.cfg.Logger.Debug("membership check failed", "member", id, "error", err)
+			}
+			return res, err
+		},
+	)
 	if err := n.checkExclusion(results); err != nil {
 		return nil, err
 	}
-	unmet = slices.DeleteFunc(n.founders(), func(id string) bool { return id == self || results[id].Status == statusNoted })
-	registered := slices.ContainsFunc(servers, func(s raft.Server) bool { return results[string(s.ID)].Status == statusRegistered })
+	unmet = slices.DeleteFunc(n.founders(), func(id string) bool {
+		return id == self || results[id].Status == statusNoted
+	})
+	registered := slices.ContainsFunc(servers, func(s raft.Server) bool {
+		return results[string(s.ID)].Status == statusRegistered
+	})
 	switch own := n.cfg.Data.Identity(); {
 	case n.core.Supervisor().Usable() != nil:
 	case own.Admitted && n.core.Leads():

@@ -25,11 +25,15 @@ func (n *Peers) electable(ctx context.Context, id string) bool {
 func (n *Peers) reachesMajority(ctx context.Context) bool {
 	voters := n.core.Voters()
 	servers := n.Servers()
-	reached := transport.Poll(ctx, replica.Without(voters, n.cfg.NodeID), func(_ context.Context, id string) (result, error) {
-		s, _ := replica.Find(servers, id)
-		_, _, res, err := n.dial(s.Address, forCheck, checkTimeout)
-		return res, err
-	})
+	reached := transport.Poll(
+		ctx,
+		replica.Without(voters, n.cfg.NodeID),
+		func(_ context.Context, id string) (result, error) {
+			s, _ := replica.Find(servers, id)
+			_, _, res, err := n.dial(s.Address, forCheck, checkTimeout)
+			return res, err
+		},
+	)
 	return 1+len(reached) > len(voters)/2
 }
 
@@ -38,9 +42,13 @@ func (n *Peers) reachesMajority(ctx context.Context) bool {
 func (n *Peers) stayConnected(ctx context.Context) error {
 	for n.cfg.TLCP != nil && n.core.Supervisor().Sleep(ctx, n.cfg.ElectionTimeout) {
 		if n.core.Leads() {
-			transport.Poll(ctx, replica.Without(n.core.Voters(), n.cfg.NodeID), func(ctx context.Context, id string) (bool, error) {
-				return transport.Ask[bool](ctx, n.core.Calls(), id, callElectable, false)
-			})
+			transport.Poll(
+				ctx,
+				replica.Without(n.core.Voters(), n.cfg.NodeID),
+				func(ctx context.Context, id string) (bool, error) {
+					return transport.Ask[bool](ctx, n.core.Calls(), id, callElectable, false)
+				},
+			)
 		}
 	}
 	return nil

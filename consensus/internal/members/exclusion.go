@@ -78,16 +78,21 @@ func (n *Peers) checkExclusion(results map[string]result) error {
 	}
 	code, apart := countVotes(n.cfg.NodeID, voters, results)
 	if code == replica.ExitWiped && n.cfg.Data.Identity().Admitted {
-		apart = true // this directory was admitted, so the others must come from an earlier cluster with the same identity
+		// this directory was admitted, so the others must come from an earlier cluster with the same identity
+		apart = true
 	} else if code != 0 {
 		return excluded(code, "a majority of the %d voters excludes this node: %s", len(voters), text)
 	}
 	switch now := (objections{text, apart}); {
 	case *n.objections.Swap(&now) == now:
 	case apart:
-		n.cfg.Logger.Error("this node does not participate in its cluster: others exclude it, and no majority accepts it", "objections", text)
+		n.cfg.Logger.Error(
+			"this node does not participate in its cluster: others exclude it, and no majority accepts it",
+			"objections", text,
+		)
 	case text != "":
-		n.cfg.Logger.Warn("another node excludes this one although a majority accepts it; check that node", "objections", text)
+		n.cfg.Logger.Warn("another node excludes this one although a majority accepts it; check that node",
+			"objections", text)
 	default:
 		n.cfg.Logger.Info("no other node excludes this one any more")
 	}

@@ -177,7 +177,11 @@ func (n *Peers) connect(to raft.ServerAddress, p purpose, timeout time.Duration)
 }
 
 // dial performs the handshake with the member at an address. For forCheck it closes the connection afterwards.
-func (n *Peers) dial(to raft.ServerAddress, p purpose, timeout time.Duration) (_ net.Conn, theirs helloReply, res result, err error) {
+func (n *Peers) dial(
+	to raft.ServerAddress,
+	p purpose,
+	timeout time.Duration,
+) (_ net.Conn, theirs helloReply, res result, err error) {
 	want, err := transport.Members(n.Servers).At(to)
 	if err != nil {
 		return nil, theirs, res, err
@@ -224,7 +228,13 @@ func (n *Peers) accept(conn net.Conn) (hello, error) {
 	if c, ok := conn.(interface{ PeerID() string }); ok && c.PeerID() != theirs.ID {
 		return theirs, fmt.Errorf("%w: %.100q claims to be %.100q", transport.ErrWrongPeer, c.PeerID(), theirs.ID)
 	}
-	ours := helloReply{ID: n.cfg.NodeID, Incarnation: n.cfg.Data.Identity().Incarnation, Process: n.process, Echo: theirs.Nonce, Nonce: newNonce()}
+	ours := helloReply{
+		ID:          n.cfg.NodeID,
+		Incarnation: n.cfg.Data.Identity().Incarnation,
+		Process:     n.process,
+		Echo:        theirs.Nonce,
+		Nonce:       newNonce(),
+	}
 	since := n.processes.now()
 	var c confirmation
 	if err := roundTrip(conn, ours, &c); err != nil {

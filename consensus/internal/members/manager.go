@@ -94,7 +94,8 @@ func (m *Manager) AddToken(ctx context.Context, q AddToken) error {
 	return m.change(ctx, func() error {
 		now := m.cfg.Now()
 		if q.Expires <= now || q.Expires > now.Add(MaxTokenLifetime) {
-			return trust.Refuse(trust.Malformed, "the join token expires at %s, want at most %s from now", q.Expires, MaxTokenLifetime)
+			return trust.Refuse(trust.Malformed, "the join token expires at %s, want at most %s from now",
+				q.Expires, MaxTokenLifetime)
 		}
 		return m.commit(ctx, &state.AddToken{Now: now, Token: q.Token, Expires: q.Expires})
 	})
@@ -158,7 +159,8 @@ func (m *Manager) checkAddress(address string) error {
 	case err != nil || host == "" || bad != nil || n == 0 || len(address) > 255:
 		return trust.Refuse(trust.Malformed, "the Raft address: want host:port with a fixed port")
 	case m.cfg.TLS == nil && m.cfg.TLCP == nil && m.cfg.Transport == nil && !transport.Loopback(address):
-		return trust.Refuse(trust.Malformed, "a cluster without TLS cannot have a node on another machine; %s", replica.RemedyNoTLS)
+		return trust.Refuse(trust.Malformed, "a cluster without TLS cannot have a node on another machine; %s",
+			replica.RemedyNoTLS)
 	}
 	return nil
 }
@@ -170,7 +172,11 @@ func (m *Manager) join(ctx context.Context, token trust.Digest, n NewMember) err
 	servers := m.core.Servers()
 	for _, other := range servers {
 		if (other.ID == s.ID || other.Address == s.Address) && !repeated {
-			return trust.Refuse(trust.MemberExists, "the id or the address belongs to %s at %s; a node that lost its data must join under a new id", other.ID, other.Address)
+			return trust.Refuse(
+				trust.MemberExists,
+				"the id or the address belongs to %s at %s; a node that lost its data must join under a new id",
+				other.ID, other.Address,
+			)
 		}
 	}
 	if len(servers) >= maxServers {
@@ -212,7 +218,8 @@ func (m *Manager) promote(ctx context.Context, id string, force bool) error {
 			return trust.Refuse(trust.Behind, "%s does not respond: is it running?", id)
 		}
 		if there.Applied+replica.MaxLag < here {
-			return trust.Refuse(trust.Behind, "%s has applied %d of %d entries; try again later", id, there.Applied, here)
+			return trust.Refuse(trust.Behind, "%s has applied %d of %d entries; try again later",
+				id, there.Applied, here)
 		}
 	}
 	if err := m.setReadOnly(ctx, id, false); err != nil {
@@ -288,9 +295,13 @@ func (m *Manager) releaseVoter(ctx context.Context, id string, force bool) error
 	case len(rest) == 0:
 		return trust.Refuse(trust.NoQuorum, "%s is the last voter", id)
 	case reachable < want && !force:
-		return trust.Refuse(trust.NoQuorum, "without %s, %d of %d voters respond, want %d", id, reachable, len(rest), want)
+		return trust.Refuse(trust.NoQuorum, "without %s, %d of %d voters respond, want %d",
+			id, reachable, len(rest), want)
 	case id == m.cfg.NodeID:
-		return cmp.Or(m.core.Transfer(ctx, ""), fmt.Errorf("%w: leadership has just been transferred", state.ErrNoLeader))
+		return cmp.Or(
+			m.core.Transfer(ctx, ""),
+			fmt.Errorf("%w: leadership has just been transferred", state.ErrNoLeader),
+		)
 	}
 	return nil
 }

@@ -62,11 +62,23 @@ type Monitor struct {
 // NewMonitor returns a Monitor and registers its calls.
 func NewMonitor(cfg replica.Config, core *replica.Replica, p *Peers) *Monitor {
 	m := &Monitor{cfg: cfg, core: core, peers: p, records: NewRecords(core.Source(), cfg.Logger)}
-	transport.Handle(core.Calls().Table(), callReport, func(context.Context, string, transport.Nothing) (report, error) {
-		return m.ownReport(), core.Supervisor().Usable()
-	})
-	transport.Handle(core.Calls().Table(), callHealth, func(context.Context, string, transport.Nothing) ([]NodeHealth, error) { return m.ownHealth(), nil })
-	transport.Handle(core.Calls().Table(), callVersion, func(context.Context, string, transport.Nothing) (uint64, error) { return cfg.NewestVersion(), nil })
+	transport.Handle(
+		core.Calls().Table(),
+		callReport,
+		func(context.Context, string, transport.Nothing) (report, error) {
+			return m.ownReport(), core.Supervisor().Usable()
+		},
+	)
+	transport.Handle(
+		core.Calls().Table(),
+		callHealth,
+		func(context.Context, string, transport.Nothing) ([]NodeHealth, error) { return m.ownHealth(), nil },
+	)
+	transport.Handle(
+		core.Calls().Table(),
+		callVersion,
+		func(context.Context, string, transport.Nothing) (uint64, error) { return cfg.NewestVersion(), nil },
+	)
 	return m
 }
 
@@ -74,7 +86,8 @@ func (m *Monitor) ownReport() report {
 	node := m.core.Raft()
 	r := report{Applied: m.core.Source().View().Applied, LastIndex: node.LastIndex(), Contact: never}
 	stats := node.Stats()
-	for _, name := range [...]string{"last_log_term", "last_snapshot_term"} { // after a snapshot is installed, the log has no newer entry
+	// after a snapshot is installed, the log has no newer entry
+	for _, name := range [...]string{"last_log_term", "last_snapshot_term"} {
 		term, _ := strconv.ParseUint(stats[name], 10, 64)
 		r.LastTerm = max(r.LastTerm, term)
 	}
@@ -102,7 +115,11 @@ func (m *Monitor) AutopilotState() *autopilot.State { return m.state.Load() }
 func (m *Monitor) ownHealth() (all []NodeHealth) {
 	if s := m.state.Load(); s != nil {
 		for _, id := range slices.Sorted(maps.Keys(s.Servers)) {
-			all = append(all, NodeHealth{ID: string(id), Healthy: s.Servers[id].Health.Healthy, Since: s.Servers[id].Health.StableSince})
+			all = append(all, NodeHealth{
+				ID:      string(id),
+				Healthy: s.Servers[id].Health.Healthy,
+				Since:   s.Servers[id].Health.StableSince,
+			})
 		}
 	}
 	return all

@@ -56,9 +56,13 @@ func OpenPeers(core *replica.Replica, c PeersConfig) *Peers {
 	}
 	n.objections.Store(&objections{})
 	n.addresses.load(c.Data, c.Logger)
-	transport.Handle(n.core.Calls().Table(), callElectable, func(ctx context.Context, _ string, try bool) (bool, error) {
-		return try && n.reachesMajority(ctx), nil
-	})
+	transport.Handle(
+		n.core.Calls().Table(),
+		callElectable,
+		func(ctx context.Context, _ string, try bool) (bool, error) {
+			return try && n.reachesMajority(ctx), nil
+		},
+	)
 	return n
 }
 

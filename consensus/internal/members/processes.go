@@ -42,7 +42,9 @@ func (p *processes) observe(id string, seen process, since uint64) bool {
 	runs := p.runs[id]
 	at := slices.IndexFunc(runs, func(o run) bool { return o.process == seen })
 	return at >= 0 && runs[at].returned &&
-		slices.ContainsFunc(runs, func(o run) bool { return o.process != seen && o.returned && o.last > runs[at].first })
+		slices.ContainsFunc(runs, func(o run) bool {
+			return o.process != seen && o.returned && o.last > runs[at].first
+		})
 }
 
 // record notes a sighting. The caller holds mu.

@@ -75,7 +75,11 @@ func (n *Peers) Unreached() []UnreachableMember {
 	var all []UnreachableMember
 	for _, s := range n.Servers() {
 		if why := n.unreached.why[s.Address]; why != nil && string(s.ID) != n.cfg.NodeID {
-			all = append(all, UnreachableMember{string(s.ID), remedyFor(why, expired), fmt.Sprintf("%s at %s: %v", s.ID, s.Address, why)})
+			all = append(all, UnreachableMember{
+				string(s.ID),
+				remedyFor(why, expired),
+				fmt.Sprintf("%s at %s: %v", s.ID, s.Address, why),
+			})
 		}
 	}
 	slices.SortFunc(all, func(a, b UnreachableMember) int { return strings.Compare(a.ID, b.ID) })
@@ -86,14 +90,18 @@ func (n *Peers) Unreached() []UnreachableMember {
 func remedyFor(why error, expired bool) string {
 	var invalid x509.CertificateInvalidError
 	var network *net.OpError
-	refused := errors.Is(why, errRefused) || errors.Is(why, transport.ErrRejected) || (errors.As(why, &network) && network.Op == "remote error") // a TLS alert
-	const protocolVersion = tls.AlertError(70)                                                                                                   // TLCP's response to TLS; crypto/tls returns it in an unexported type
+	// a TLS alert
+	refused := errors.Is(why, errRefused) ||
+		errors.Is(why, transport.ErrRejected) ||
+		(errors.As(why, &network) && network.Op == "remote error")
+	const protocolVersion = tls.AlertError(70) // TLCP's response to TLS; crypto/tls returns it in an unexported type
 	switch {
 	case errors.Is(why, transport.ErrNoKeys):
 		return remedyKeys
 	case errors.Is(why, transport.ErrOtherProtocol), network != nil && network.Err.Error() == protocolVersion.Error():
 		return remedyMixed
-	case errors.As(why, &invalid) && invalid.Reason == x509.Expired, errors.Is(why, transport.ErrExpired), refused && expired:
+	case errors.As(why, &invalid) && invalid.Reason == x509.Expired, errors.Is(why, transport.ErrExpired),
+		refused && expired:
 		return remedyExpired
 	case refused:
 		return remedyRefused
@@ -133,7 +141,8 @@ func (n *Peers) logUnreachable(ctx context.Context) error {
 		}
 		if len(texts) > 0 {
 			pause = repeatWarning
-			n.cfg.Logger.Warn("the cluster has no leader, and some of its nodes are unreachable", "unreached", strings.Join(texts, "; "), "remedy", strings.Join(advice, "; "))
+			n.cfg.Logger.Warn("the cluster has no leader, and some of its nodes are unreachable",
+				"unreached", strings.Join(texts, "; "), "remedy", strings.Join(advice, "; "))
 		}
 	}
 	return nil

@@ -30,7 +30,10 @@ func TestRemedyFitsTheReason(t *testing.T) {
 		{"the own certificate ended", ca.Issue(n1, expired), ca.Issue(n2, nil), remedyExpired},
 		{"left out", ca.Issue(n1, nil), ca.Issue(n2, nil), remedyRefused},
 	} {
-		members := []raft.Server{{ID: "n1", Address: raft.ServerAddress(freeports.Address())}, {ID: "n2", Address: raft.ServerAddress(freeports.Address())}}
+		members := []raft.Server{
+			{ID: "n1", Address: raft.ServerAddress(freeports.Address())},
+			{ID: "n2", Address: raft.ServerAddress(freeports.Address())},
+		}
 		err := talk(t, members, test.own, test.theirs)
 		n := &Peers{cfg: PeersConfig{Config: replica.Config{TLS: test.own}}}
 		if got := remedyFor(err, n.certificateExpired()); got != test.want {

@@ -39,7 +39,8 @@ func (v Versions) Target() (version uint64, err error) {
 	case oldest.Newest == 0:
 		err = trust.Refuse(trust.Behind, "%s does not respond; start it or remove it from the cluster", oldest.ID)
 	case oldest.Newest < version:
-		err = trust.Refuse(trust.Behind, "%s supports cluster version %d, other nodes support %d; upgrade it first", oldest.ID, oldest.Newest, version)
+		err = trust.Refuse(trust.Behind, "%s supports cluster version %d, other nodes support %d; upgrade it first",
+			oldest.ID, oldest.Newest, version)
 	}
 	return version, err
 }

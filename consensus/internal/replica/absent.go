@@ -23,7 +23,12 @@ type delayingTransport struct {
 }
 
 // AppendEntries implements raft.Transport.
-func (t delayingTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (t delayingTransport) AppendEntries(
+	id raft.ServerID,
+	to raft.ServerAddress,
+	q *raft.AppendEntriesRequest,
+	r *raft.AppendEntriesResponse,
+) error {
 	heartbeat := isHeartbeat(q)
 	err := t.fullTransport.AppendEntries(id, to, q, r)
 	switch {
@@ -54,7 +59,8 @@ func (t delayingTransport) awaits(id string, term uint64) bool {
 func (r *Replica) Met(id string) {
 	if _, wasAbsent := r.absent.LoadAndDelete(id); wasAbsent && r.Raft() != nil && r.Leads() {
 		r.supervisor.Go(func() error {
-			_ = r.Await(r.supervisor.Context(), (*raft.Raft).VerifyLeader) // Raft's only way to ask for heartbeats; the result does not matter
+			// Raft's only way to ask for heartbeats; the result does not matter
+			_ = r.Await(r.supervisor.Context(), (*raft.Raft).VerifyLeader)
 			return nil
 		})
 	}

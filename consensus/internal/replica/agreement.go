@@ -57,7 +57,10 @@ func (a *Agreement) setSplit(split string) {
 	a.update(func() { a.split = split })
 	switch {
 	case was == "" && split != "":
-		a.core.cfg.Logger.Error("the nodes of this cluster disagree: it accepts no writes, signs nothing and judges nothing", "split", split)
+		a.core.cfg.Logger.Error(
+			"the nodes of this cluster disagree: it accepts no writes, signs nothing and judges nothing",
+			"split", split,
+		)
 	case was != "" && split == "":
 		a.core.cfg.Logger.Info("a majority of the nodes of this cluster agrees again")
 	}

@@ -23,7 +23,12 @@ type fullTransport interface {
 type boundedTransport struct{ fullTransport }
 
 // AppendEntries implements raft.Transport.
-func (t boundedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (t boundedTransport) AppendEntries(
+	id raft.ServerID,
+	to raft.ServerAddress,
+	q *raft.AppendEntriesRequest,
+	r *raft.AppendEntriesResponse,
+) error {
 	return t.fullTransport.AppendEntries(id, to, boundCommit(q), r)
 }
 
@@ -36,6 +41,9 @@ func (t boundedTransport) AppendEntriesPipeline(id raft.ServerID, to raft.Server
 type boundedPipeline struct{ raft.AppendPipeline }
 
 // AppendEntries implements raft.AppendPipeline.
-func (p boundedPipeline) AppendEntries(q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p boundedPipeline) AppendEntries(
+	q *raft.AppendEntriesRequest,
+	r *raft.AppendEntriesResponse,
+) (raft.AppendFuture, error) {
 	return p.AppendPipeline.AppendEntries(boundCommit(q), r)
 }

@@ -104,23 +104,30 @@ func (a *Agreement) Compare(ctx context.Context, index uint64) {
 
 // Poll returns the digests of the other voters at or before own.Index. It omits voters that do not respond or have no such digest.
 func (a *Agreement) Poll(ctx context.Context, voters []string, own state.Decided) map[string]state.Decided {
-	return transport.Poll(ctx, Without(voters, a.core.cfg.NodeID), func(ctx context.Context, id string) (state.Decided, error) {
-		theirs, err := transport.Ask[state.Decided](ctx, a.core.calls, id, callDecided, digestRequest{Index: own.Index, Digest: own.Digest})
-		mine := own
-		switch {
-		case err != nil:
-		case theirs.Index == 0 || theirs.Index > own.Index:
-			err = fmt.Errorf("it has no digest of entry %d", own.Index)
-		case theirs.Index < own.Index:
-			mine, err = a.DecidedAt(theirs.Index)
-		}
-		if err != nil {
-			a.core.cfg.Logger.Debug("comparing digests", "member", id, "error", err)
-		} else if mine.Index == theirs.Index && mine.Digest == theirs.Digest {
-			a.recordMatch(id, theirs.Index) // immediately, because a head may be waiting
-		}
-		return theirs, err
-	})
+	return transport.Poll(
+		ctx,
+		Without(voters, a.core.cfg.NodeID),
+		func(ctx context.Context, id string) (state.Decided, error) {
+			theirs, err := transport.Ask[state.Decided](ctx, a.core.calls, id, callDecided, digestRequest{
+				Index:  own.Index,
+				Digest: own.Digest,
+			})
+			mine := own
+			switch {
+			case err != nil:
+			case theirs.Index == 0 || theirs.Index > own.Index:
+				err = fmt.Errorf("it has no digest of entry %d", own.Index)
+			case theirs.Index < own.Index:
+				mine, err = a.DecidedAt(theirs.Index)
+			}
+			if err != nil {
+				a.core.cfg.Logger.Debug("comparing digests", "member", id, "error", err)
+			} else if mine.Index == theirs.Index && mine.Digest == theirs.Digest {
+				a.recordMatch(id, theirs.Index) // immediately, because a head may be waiting
+			}
+			return theirs, err
+		},
+	)
 }
 
 // resolve groups the voters by their digests at an entry. This node continues if it is in the majority and stops if it is not. Without
@@ -145,7 +152,9 @@ func (a *Agreement) resolve(ctx context.Context, voters []string, index uint64) 
 	if opponent == "" {
 		return // the node that differed no longer responds
 	}
-	bySize := slices.SortedFunc(maps.Values(groups), func(x, y []string) int { return cmp.Or(len(y)-len(x), slices.Compare(x, y)) })
+	bySize := slices.SortedFunc(maps.Values(groups), func(x, y []string) int {
+		return cmp.Or(len(y)-len(x), slices.Compare(x, y))
+	})
 	var sides []string
 	for _, ids := range bySize {
 		sides = append(sides, strings.Join(ids, ", "))
@@ -153,7 +162,8 @@ func (a *Agreement) resolve(ctx context.Context, voters []string, index uint64) 
 	switch largest := bySize[0]; {
 	case len(groups[own.Digest]) >= Majority(voters):
 		a.setSplit("")
-		a.core.cfg.Logger.Error("nodes diverged from the majority and must stop", "sides", strings.Join(sides, " | "), "entry", index)
+		a.core.cfg.Logger.Error("nodes diverged from the majority and must stop",
+			"sides", strings.Join(sides, " | "), "entry", index)
 	case len(largest) >= Majority(voters):
 		a.core.stopDiverged(fmt.Sprintf("%d of %d voters (%s) disagree with %s, %s",
 			len(largest), len(voters), sides[0], a.core.cfg.NodeID, a.firstDifference(ctx, largest[0], own)))
@@ -172,7 +182,13 @@ func (a *Agreement) firstDifference(ctx context.Context, id string, differs stat
 		own, err := a.DecidedAt(middle)
 		if err == nil && own.Index > same {
 			ctx, cancel := context.WithTimeout(ctx, transport.PollTimeout)
-			theirs, err = transport.Ask[state.Decided](ctx, a.core.calls, id, callDecided, digestRequest{Index: own.Index})
+			theirs, err = transport.Ask[state.Decided](
+				ctx,
+				a.core.calls,
+				id,
+				callDecided,
+				digestRequest{Index: own.Index},
+			)
 			cancel()
 		}
 		switch {

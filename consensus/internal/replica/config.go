@@ -56,12 +56,18 @@ type Config struct {
 	Members   []Member
 	Bootstrap bool // create a new cluster if Dir is empty; ignored on a restart
 
-	Own         trust.Province       // the province that runs the cluster
-	Pin         trust.Digest         // digest of the first national list
-	Founded     trust.Digest         // random value that distinguishes clusters of one province and pin; zero: the member ids do
-	HeadKeys    []*sm2sig.PrivateKey // used once the national list names them
-	OperatorKey *sm2sig.PrivateKey   // signs status events for authorities that cannot; may be nil
-	Storage     *atrest.Keys         // encrypt the state, the Raft log and backups; nil: plain
+	// the province that runs the cluster
+	Own trust.Province
+	// digest of the first national list
+	Pin trust.Digest
+	// random value that distinguishes clusters of one province and pin; zero: the member ids do
+	Founded trust.Digest
+	// used once the national list names them
+	HeadKeys []*sm2sig.PrivateKey
+	// signs status events for authorities that cannot; may be nil
+	OperatorKey *sm2sig.PrivateKey
+	// encrypt the state, the Raft log and backups; nil: plain
+	Storage *atrest.Keys
 
 	// Federation reports which of this province's heads the other provinces have. If it is nil, a recovery finishes only if an operator
 	// stated that there is no other province.
@@ -148,9 +154,13 @@ func (c *Config) Fill() error {
 		seen[m.ID] = true
 		seen[m.Address] = true
 	}
-	require(slices.Contains(IDs(c.Servers()), c.NodeID), "NodeID: %q is not among the %d members", c.NodeID, len(c.Members))
-	require(c.HeartbeatTimeout >= 10*time.Millisecond && c.ElectionTimeout >= c.HeartbeatTimeout,
-		"HeartbeatTimeout %s, ElectionTimeout %s: want at least 10 ms, and the second not below the first", c.HeartbeatTimeout, c.ElectionTimeout)
+	require(slices.Contains(IDs(c.Servers()), c.NodeID), "NodeID: %q is not among the %d members",
+		c.NodeID, len(c.Members))
+	require(
+		c.HeartbeatTimeout >= 10*time.Millisecond && c.ElectionTimeout >= c.HeartbeatTimeout,
+		"HeartbeatTimeout %s, ElectionTimeout %s: want at least 10 ms, and the second not below the first",
+		c.HeartbeatTimeout, c.ElectionTimeout,
+	)
 	if err := errors.Join(problems...); err != nil {
 		return fmt.Errorf("checking the configuration of the registry: %w", err)
 	}
@@ -168,7 +178,11 @@ func (c Config) CheckNetwork() error {
 	}
 	for _, m := range c.Members {
 		if c.TLS == nil && c.TLCP == nil && m.Address != "" && !transport.Loopback(m.Address) {
-			problems = append(problems, fmt.Errorf("TLS: is missing, and member %s at %s is on another machine; %s", m.ID, m.Address, RemedyNoTLS))
+			problems = append(
+				problems,
+				fmt.Errorf("TLS: is missing, and member %s at %s is on another machine; %s",
+					m.ID, m.Address, RemedyNoTLS),
+			)
 		}
 	}
 	return errors.Join(problems...)
@@ -205,7 +219,14 @@ func set[T comparable](v *T, def T) { *v = cmp.Or(*v, def) }
 
 // Identity returns the identity that the data directory must have.
 func (c Config) Identity() datadir.Identity {
-	return datadir.Identity{Cluster: c.ClusterID(), Province: c.Own, Pin: c.Pin, Node: c.NodeID, Founding: c.Bootstrap, Version: c.NewestVersion()}
+	return datadir.Identity{
+		Cluster:  c.ClusterID(),
+		Province: c.Own,
+		Pin:      c.Pin,
+		Node:     c.NodeID,
+		Founding: c.Bootstrap,
+		Version:  c.NewestVersion(),
+	}
 }
 
 // NewestVersion returns the newest cluster version that this node supports.

@@ -107,7 +107,8 @@ func (f *FSM) apply(logs []*raft.Log, replies []any) (err error) {
 		switch {
 		case l.Index <= f.machine.AppliedIndex():
 			continue
-		case f.machine.FormatVersion() > cmp.Or(f.core.cfg.Reads, national.NewestFormat): // the entry waits in the log; see Outdated
+		case f.machine.FormatVersion() > cmp.Or(f.core.cfg.Reads, national.NewestFormat):
+			// the entry waits in the log; see Outdated
 			replies[i] = state.ErrNoLeader
 			continue
 		case l.Type == raft.LogConfiguration:
@@ -168,7 +169,8 @@ func (f *FSM) Restore(archive io.ReadCloser) error {
 		f.fail(fmt.Errorf("loading the restored state: %w", err))
 		return err
 	}
-	f.core.cfg.Logger.Info("restored the state from a snapshot", "applied", f.machine.AppliedIndex(), "duration", time.Since(start))
+	f.core.cfg.Logger.Info("restored the state from a snapshot",
+		"applied", f.machine.AppliedIndex(), "duration", time.Since(start))
 	index, term, err := f.core.store.Applied()
 	if err != nil || f.retention == nil {
 		return err

@@ -79,7 +79,8 @@ func (s *sink) Write(b []byte) (int, error) {
 		s.since = time.Now()
 		s.logged = time.Now()
 		s.of.replace(s.in("receiving"))
-		s.of.log.Info("receiving a snapshot: the leader's log no longer has the entries that this node lacks", "entry", s.meta.Index)
+		s.of.log.Info("receiving a snapshot: the leader's log no longer has the entries that this node lacks",
+			"entry", s.meta.Index)
 	}
 	n, err := s.incoming.Write(b)
 	if time.Since(s.logged) >= logEvery {
@@ -99,7 +100,8 @@ func (s *sink) Close() error {
 	h, err := s.incoming.Finish()
 	if err == nil && (h.Index != s.meta.Index || h.Term != s.meta.Term) {
 		s.incoming.Drop()
-		err = fmt.Errorf("the leader announced entry %d of term %d, its archive has %d of %d", s.meta.Index, s.meta.Term, h.Index, h.Term)
+		err = fmt.Errorf("the leader announced entry %d of term %d, its archive has %d of %d",
+			s.meta.Index, s.meta.Term, h.Index, h.Term)
 	}
 	if err != nil {
 		s.of.pending.Store(nil)

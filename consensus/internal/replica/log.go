@@ -129,14 +129,21 @@ func (l *Log) check(s *store.Store, begun bool, guarded *guardedLog) error {
 	case term == 0 && (begun || applied > 0 || last > 0):
 		return fmt.Errorf("%w: %s has lost its Raft log; %s", datadir.ErrWrong, l.cfg.Dir, remedyDamaged)
 	case term < appliedTerm:
-		return disk.Damaged(LogFile(l.cfg.Dir), fmt.Errorf("its term is %d, the state has an entry of term %d", term, appliedTerm))
+		return disk.Damaged(
+			LogFile(l.cfg.Dir),
+			fmt.Errorf("its term is %d, the state has an entry of term %d", term, appliedTerm),
+		)
 	}
 	if last, err = l.dropUnconfirmed(applied, appliedTerm, last); err != nil {
 		return err
 	}
 	for index := applied + 1; index <= last; index++ {
 		if err := l.GetLog(index, new(raft.Log)); err != nil {
-			return disk.Damaged(l.cfg.Dir, fmt.Errorf("the state is at entry %d and the Raft log has %d to %d: reading entry %d: %w", applied, first, last, index, err))
+			return disk.Damaged(
+				l.cfg.Dir,
+				fmt.Errorf("the state is at entry %d and the Raft log has %d to %d: reading entry %d: %w",
+					applied, first, last, index, err),
+			)
 		}
 	}
 	// Raft counts entries towards a snapshot from its own start, so a node that restarts often would never truncate its log.
@@ -162,7 +169,8 @@ func (l *Log) dropUnconfirmed(applied, term, last uint64) (uint64, error) {
 			return 0, fmt.Errorf("reading the Raft log: %w", err)
 		}
 	}
-	l.cfg.Logger.Warn("removing entries of the Raft log that do not lead to the state", "applied", applied, "last", last)
+	l.cfg.Logger.Warn("removing entries of the Raft log that do not lead to the state",
+		"applied", applied, "last", last)
 	return 0, l.DeleteRange(1, last)
 }
 
@@ -176,7 +184,9 @@ func bootstrap(cfg Config, begun bool, logs LogStore, snapshots raft.SnapshotSto
 		}
 	}
 	if err == nil && !exists {
-		err = raft.BootstrapCluster(cfg.Raft(), logs, logs, snapshots, traffic, raft.Configuration{Servers: cfg.Founders()})
+		err = raft.BootstrapCluster(
+			cfg.Raft(), logs, logs, snapshots, traffic, raft.Configuration{Servers: cfg.Founders()},
+		)
 	}
 	if err != nil {
 		return fmt.Errorf("bootstrapping the cluster: %w", err)

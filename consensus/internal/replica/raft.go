@@ -193,7 +193,9 @@ func (r *Replica) Transfer(ctx context.Context, id string) error {
 	if s.Suffrage != raft.Voter {
 		return trust.Refuse(trust.NoQuorum, "%s has no vote and cannot lead", id)
 	}
-	return r.Await(ctx, func(*raft.Raft) raft.Future { return r.beginTransfer().LeadershipTransferToServer(s.ID, s.Address) })
+	return r.Await(ctx, func(*raft.Raft) raft.Future {
+		return r.beginTransfer().LeadershipTransferToServer(s.ID, s.Address)
+	})
 }
 
 // beginTransfer must precede each leadership transfer.

@@ -109,7 +109,8 @@ func (r *Replica) openStore() (err error) {
 	c := r.cfg.Store()
 	c.Fatal = r.supervisor.DiskFailed
 	c.Damaged = func(err error) { go r.supervisor.DiskFailed(err) }
-	c.Background = func(err error) { // Pebble retries flushes and compactions; on a full disk that would exhaust the memory
+	// Pebble retries flushes and compactions; on a full disk that would exhaust the memory
+	c.Background = func(err error) {
 		if disk.IsFull(err) {
 			go r.supervisor.DiskFailed(err)
 		}
@@ -130,7 +131,12 @@ func (r *Replica) CheckLog() error {
 }
 
 func (r *Replica) guardedLog() *guardedLog {
-	return &guardedLog{LogStore: r.log, failed: r.supervisor.logFailed, durable: r.store.Durable, pins: &r.snapshots.pins}
+	return &guardedLog{
+		LogStore: r.log,
+		failed:   r.supervisor.logFailed,
+		durable:  r.store.Durable,
+		pins:     &r.snapshots.pins,
+	}
 }
 
 // Start bootstraps the cluster if the configuration asks for it and the directory is new, and starts Raft.
@@ -154,7 +160,10 @@ func (r *Replica) Start(traffic raft.Transport) error {
 	}
 	r.fsm.retention = &retention{log: log, limit: r.cfg.LogBytes, sync: r.snapshots.sync}
 	full = stampingTransport{full, r}
-	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, delayingTransport{boundedTransport{serialTransport{full}}, r})
+	running, err := raft.NewRaft(r.cfg.Raft(), r.fsm, log, log, r.snapshots, delayingTransport{
+		boundedTransport{serialTransport{full}},
+		r,
+	})
 	if err != nil {
 		return fmt.Errorf("starting Raft: %w", err)
 	}
@@ -191,8 +200,12 @@ func (r *Replica) Close(disconnect func()) (err error) {
 // that list, which all versions read alike, and nothing after it. It keeps the log and votes, and applies the rest after an upgrade.
 func Outdated(v *registry.View) error {
 	if version := v.UnreadFormat(); version != 0 {
-		return trust.Refuse(trust.NotReady, "national list %d requires format version %d, which this node does not read: install the version of hutong that the other provinces run",
-			v.National.Sequence, version)
+		return trust.Refuse(
+			trust.NotReady,
+			"national list %d requires format version %d, which this node does not read: install the version of hutong that the other provinces run",
+			v.National.Sequence,
+			version,
+		)
 	}
 	return nil
 }

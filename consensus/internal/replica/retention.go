@@ -120,7 +120,9 @@ func (s *pins) add(meta *raft.SnapshotMeta, archive io.ReadCloser) io.ReadCloser
 
 // live removes the pins that have ended and returns the others. The caller holds mu.
 func (s *pins) live() []*pin {
-	s.all = slices.DeleteFunc(s.all, func(p *pin) bool { return p.budget <= 0 || (!p.moved.IsZero() && time.Since(p.moved) > pinIdle) })
+	s.all = slices.DeleteFunc(s.all, func(p *pin) bool {
+		return p.budget <= 0 || (!p.moved.IsZero() && time.Since(p.moved) > pinIdle)
+	})
 	return s.all
 }
 

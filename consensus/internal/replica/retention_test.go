@@ -29,7 +29,12 @@ func TestLogFileStaysSmall(t *testing.T) {
 	defer file.Close()
 	var last, durable uint64
 	var r *retention
-	log := &guardedLog{LogStore: file, failed: func(err error) { t.Error(err) }, durable: func() uint64 { return durable }, pins: new(pins)}
+	log := &guardedLog{
+		LogStore: file,
+		failed:   func(err error) { t.Error(err) },
+		durable:  func() uint64 { return durable },
+		pins:     new(pins),
+	}
 	write := func() error {
 		var logs []*raft.Log
 		for range entries / retentionSteps {

@@ -43,7 +43,8 @@ func SetMembers(b *store.Batch, index uint64, configuration []byte) {
 // stateMeta describes the state as a snapshot. members is the value that SetMembers stored.
 func stateMeta(index, term, size uint64, members []byte) (_ *raft.SnapshotMeta, err error) {
 	if len(members) <= 8 {
-		return nil, fmt.Errorf("reading the members of the cluster in the state: %d bytes, want more than 8", len(members))
+		return nil, fmt.Errorf("reading the members of the cluster in the state: %d bytes, want more than 8",
+			len(members))
 	}
 	defer func() {
 		if p := recover(); p != nil { // raft.DecodeConfiguration panics on malformed input
@@ -120,7 +121,13 @@ type received struct {
 }
 
 // Create begins a snapshot. Raft writes the leader's archive to the sink, or nothing for a local snapshot.
-func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+func (s *Snapshots) Create(
+	version raft.SnapshotVersion,
+	index, term uint64,
+	c raft.Configuration,
+	at uint64,
+	_ raft.Transport,
+) (raft.SnapshotSink, error) {
 	if version != raft.SnapshotVersionMax {
 		return nil, fmt.Errorf("beginning a snapshot: version %d, want %d", version, raft.SnapshotVersionMax)
 	}

@@ -126,7 +126,11 @@ func (s *Supervisor) fail(err error) {
 	close(s.stopped)
 	s.core.publisher.End(state.ErrStopped)
 	if errors.Is(err, state.ErrUnknown) {
-		s.core.cfg.Logger.Error("the node stops: it does not know a command that the cluster applied; install the version that the other nodes run", "error", err)
+		s.core.cfg.Logger.Error(
+			"the node stops: it does not know a command that the cluster applied; install the version that the other nodes run",
+			"error",
+			err,
+		)
 		return
 	}
 	s.core.cfg.Logger.Error("the node stops", "error", err)

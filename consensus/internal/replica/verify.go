@@ -20,7 +20,12 @@ type stampingTransport struct {
 }
 
 // AppendEntries implements raft.Transport.
-func (t stampingTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, q *raft.AppendEntriesRequest, r *raft.AppendEntriesResponse) error {
+func (t stampingTransport) AppendEntries(
+	id raft.ServerID,
+	to raft.ServerAddress,
+	q *raft.AppendEntriesRequest,
+	r *raft.AppendEntriesResponse,
+) error {
 	stamp := heartbeatStamp{q.Term, t.of.verifications.Load()}
 	err := t.fullTransport.AppendEntries(id, to, q, r)
 	if err == nil && r.Success && isHeartbeat(q) {

@@ -207,7 +207,10 @@ func (a *Auditor) documents(ctx context.Context) ([]trust.Province, error) {
 
 // nationalChain verifies the national lists from the pin on. It returns each province's entries with distinct epochs or keys, newest
 // first, because older documents were signed under older entries. It also returns the list in force, or nil.
-func (a *Auditor) nationalChain(ctx context.Context, v *store.View) (map[trust.Province][]*national.Province, *national.Document, error) {
+func (a *Auditor) nationalChain(
+	ctx context.Context,
+	v *store.View,
+) (map[trust.Province][]*national.Province, *national.Document, error) {
 	entries := map[trust.Province][]*national.Province{}
 	var last *national.Document
 	err := v.Scan(store.NationalKey(0), store.NationalEnd(), func(key, raw []byte) error {

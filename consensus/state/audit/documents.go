@@ -50,7 +50,8 @@ func eachList(v *store.View, code trust.Province, f func(*list.Document) error) 
 			return inner
 		}
 		if string(key) != string(store.ListKey(code, l.Digest)) || l.Province != code {
-			inner = faulty(errors.New("it is stored under another digest or province"), "trust list %d of %s (%s)", l.Number, code, l.Digest.Short())
+			inner = faulty(errors.New("it is stored under another digest or province"), "trust list %d of %s (%s)",
+				l.Number, code, l.Digest.Short())
 			return inner
 		}
 		inner = f(l)
@@ -125,7 +126,8 @@ func (a *Auditor) findings(ctx context.Context, v *store.View, code trust.Provin
 		err = state.CheckFacts(stored, state.NewFacts(l, entry, n.Roots))
 	}
 	if err != nil {
-		return faulty(err, "the findings of trust list %d of %s (%s)", stored.Summary.Number, code, stored.Summary.Digest.Short())
+		return faulty(err, "the findings of trust list %d of %s (%s)",
+			stored.Summary.Number, code, stored.Summary.Digest.Short())
 	}
 	if err := a.throttle(ctx, time.Since(begun)); err != nil {
 		return err

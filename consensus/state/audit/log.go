@@ -35,7 +35,12 @@ func (a *Auditor) log(ctx context.Context, code trust.Province) error {
 }
 
 // leaves audits the next chunk and reports whether it was the last.
-func (a *Auditor) leaves(ctx context.Context, v *store.View, code trust.Province, keys *map[trust.KeyID]*sm2sig.PublicKey) (done bool, err error) {
+func (a *Auditor) leaves(
+	ctx context.Context,
+	v *store.View,
+	code trust.Province,
+	keys *map[trust.KeyID]*sm2sig.PublicKey,
+) (done bool, err error) {
 	log, ok, err := state.LogOf(v, code)
 	if err != nil {
 		return false, faulty(err, "the record of %s", code)
@@ -69,7 +74,12 @@ func (a *Auditor) leaves(ctx context.Context, v *store.View, code trust.Province
 }
 
 // leaf verifies one leaf and adds it to the tree, with the stored roots above it.
-func (a *Auditor) leaf(v *store.View, code trust.Province, index uint64, keys *map[trust.KeyID]*sm2sig.PublicKey) error {
+func (a *Auditor) leaf(
+	v *store.View,
+	code trust.Province,
+	index uint64,
+	keys *map[trust.KeyID]*sm2sig.PublicKey,
+) error {
 	entry := fmt.Sprintf("leaf %d of the log of %s", index, code)
 	raw, err := state.Leaf(v, code, index)
 	if err != nil {

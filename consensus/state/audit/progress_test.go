@@ -23,6 +23,7 @@ func TestProgressBetweenPasses(t *testing.T) {
 		t.Fatal(err)
 	}
 	if p := a.load(); p.Province != "" || log.Len() > 0 {
-		t.Errorf("load() = a pass over %q, and it logged %q; want the beginning, and nothing logged", p.Province, log.String())
+		t.Errorf("load() = a pass over %q, and it logged %q; want the beginning, and nothing logged",
+			p.Province, log.String())
 	}
 }

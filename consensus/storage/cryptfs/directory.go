@@ -19,7 +19,11 @@ func Refusal(path string, err error) error {
 	case errors.Is(err, atrest.ErrKey):
 		return fmt.Errorf("reading %s: %w; restore the key and keep the data", path, err)
 	case errors.Is(err, atrest.ErrPlain):
-		return fmt.Errorf("reading %s: %w; if you have just set it, run `hutong node encrypt --from-plain`; otherwise somebody replaced the file", path, err)
+		return fmt.Errorf(
+			"reading %s: %w; if you have just set it, run `hutong node encrypt --from-plain`; otherwise somebody replaced the file",
+			path,
+			err,
+		)
 	}
 	return damage(path, err)
 }

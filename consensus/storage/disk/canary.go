@@ -87,7 +87,8 @@ func (c *Canary) Run(ctx context.Context) error {
 		case !ended && ctx.Err() != nil:
 			return nil
 		case !ended:
-			return fmt.Errorf("%w: a write of %d bytes has not been synced for %s", ErrHung, canaryBytes, time.Since(now).Round(time.Millisecond))
+			return fmt.Errorf("%w: a write of %d bytes has not been synced for %s",
+				ErrHung, canaryBytes, time.Since(now).Round(time.Millisecond))
 		}
 		c.end(now, err)
 		switch {

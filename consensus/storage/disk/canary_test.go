@@ -59,14 +59,50 @@ func TestCanary(t *testing.T) {
 		from, till time.Duration
 		doubt      string
 	}{
-		"a good disk":           {fault{after: time.Hour}, nil, time.Minute, time.Minute, ""},
-		"hangs":                 {fault{after: 10 * time.Second}, ErrHung, 15 * time.Second, 17 * time.Second, "under way for"},
-		"fails":                 {fault{after: 10 * time.Second, err: syscall.EIO}, ErrFailing, 14 * time.Second, 17 * time.Second, "input/output error"},
-		"fails for a while":     {fault{after: 10 * time.Second, until: 13 * time.Second, err: syscall.EIO}, nil, time.Minute, time.Minute, ""},
-		"is full":               {fault{after: 10 * time.Second, err: syscall.ENOSPC}, ErrFull, 10 * time.Second, 12 * time.Second, ""},
-		"is over its quota":     {fault{after: 10 * time.Second, err: syscall.EDQUOT}, ErrFull, 10 * time.Second, 12 * time.Second, ""},
-		"no file can be opened": {fault{after: 10 * time.Second, err: syscall.EMFILE}, ErrNoFiles, 14 * time.Second, 17 * time.Second, "too many open files"},
-		"hangs from the start":  {fault{}, ErrHung, 5 * time.Second, 7 * time.Second, "under way for"},
+		"a good disk": {fault{after: time.Hour}, nil, time.Minute, time.Minute, ""},
+		"hangs": {
+			fault{after: 10 * time.Second},
+			ErrHung,
+			15 * time.Second,
+			17 * time.Second,
+			"under way for",
+		},
+		"fails": {
+			fault{after: 10 * time.Second, err: syscall.EIO},
+			ErrFailing,
+			14 * time.Second,
+			17 * time.Second,
+			"input/output error",
+		},
+		"fails for a while": {
+			fault{after: 10 * time.Second, until: 13 * time.Second, err: syscall.EIO},
+			nil,
+			time.Minute,
+			time.Minute,
+			"",
+		},
+		"is full": {
+			fault{after: 10 * time.Second, err: syscall.ENOSPC},
+			ErrFull,
+			10 * time.Second,
+			12 * time.Second,
+			"",
+		},
+		"is over its quota": {
+			fault{after: 10 * time.Second, err: syscall.EDQUOT},
+			ErrFull,
+			10 * time.Second,
+			12 * time.Second,
+			"",
+		},
+		"no file can be opened": {
+			fault{after: 10 * time.Second, err: syscall.EMFILE},
+			ErrNoFiles,
+			14 * time.Second,
+			17 * time.Second,
+			"too many open files",
+		},
+		"hangs from the start": {fault{}, ErrHung, 5 * time.Second, 7 * time.Second, "under way for"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			at, doubt, err := watch(t, test.fault)

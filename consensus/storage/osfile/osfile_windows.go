@@ -14,8 +14,15 @@ func Create(path string) (*os.File, error) {
 	name, attributes, err := private(path, "")
 	var h windows.Handle
 	if err == nil {
-		h, err = windows.CreateFile(name, windows.GENERIC_READ|windows.GENERIC_WRITE, windows.FILE_SHARE_READ|windows.FILE_SHARE_WRITE,
-			attributes, windows.CREATE_NEW, windows.FILE_ATTRIBUTE_NORMAL|windows.FILE_FLAG_OPEN_REPARSE_POINT, 0)
+		h, err = windows.CreateFile(
+			name,
+			windows.GENERIC_READ|windows.GENERIC_WRITE,
+			windows.FILE_SHARE_READ|windows.FILE_SHARE_WRITE,
+			attributes,
+			windows.CREATE_NEW,
+			windows.FILE_ATTRIBUTE_NORMAL|windows.FILE_FLAG_OPEN_REPARSE_POINT,
+			0,
+		)
 	}
 	if err != nil {
 		return nil, &os.PathError{Op: "open", Path: path, Err: err}
@@ -75,7 +82,11 @@ func SyncDir(dir string) error {
 // CheckACL returns ErrExposed unless the open file or directory is private. A file system without access control lists, such as
 // FAT, has no private files.
 func CheckACL(f *os.File) error {
-	descriptor, err := windows.GetSecurityInfo(windows.Handle(f.Fd()), windows.SE_FILE_OBJECT, windows.DACL_SECURITY_INFORMATION)
+	descriptor, err := windows.GetSecurityInfo(
+		windows.Handle(f.Fd()),
+		windows.SE_FILE_OBJECT,
+		windows.DACL_SECURITY_INFORMATION,
+	)
 	if err != nil {
 		return err
 	}
@@ -104,7 +115,10 @@ func isPrivate(descriptor *windows.SECURITY_DESCRIPTOR, user *windows.SID) bool 
 		return false
 	}
 	roles := []windows.WELL_KNOWN_SID_TYPE{
-		windows.WinLocalSystemSid, windows.WinBuiltinAdministratorsSid, windows.WinCreatorOwnerSid, windows.WinCreatorOwnerRightsSid,
+		windows.WinLocalSystemSid,
+		windows.WinBuiltinAdministratorsSid,
+		windows.WinCreatorOwnerSid,
+		windows.WinCreatorOwnerRightsSid,
 	}
 	for i := range uint32(list.AceCount) {
 		var entry *windows.ACCESS_ALLOWED_ACE

@@ -33,7 +33,8 @@ func (l *Log) guard(f func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = disk.Damaged(l.path, fmt.Errorf("reading its pages: %v", p))
-		} else if errors.Is(err, bbolterrors.ErrIncompatibleValue) { // an entry is marked as a nested bucket, which the log never has
+		} else if errors.Is(err, bbolterrors.ErrIncompatibleValue) {
+			// an entry is marked as a nested bucket, which the log never has
 			err = disk.Damaged(l.path, fmt.Errorf("reading its pages: %w", err))
 		}
 	}()

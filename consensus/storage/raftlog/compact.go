@@ -99,7 +99,10 @@ func (l *Log) verify() (c Content, err error) {
 		return c, err
 	}
 	if c.First != first || c.Last != last {
-		return c, disk.Damaged(l.path, fmt.Errorf("it contains entries %d to %d, want %d to %d", c.First, c.Last, first, last))
+		return c, disk.Damaged(
+			l.path,
+			fmt.Errorf("it contains entries %d to %d, want %d to %d", c.First, c.Last, first, last),
+		)
 	}
 	if log, err = Open(l.path); err != nil {
 		return c, err

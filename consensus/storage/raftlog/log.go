@@ -59,7 +59,12 @@ func openSynced(path string, synced bool) (*Log, error) {
 	}
 	l := &Log{path: path}
 	err = l.guard(func() (err error) {
-		l.bolt, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options(), NoSync: !synced, MsgpackUseNewTimeFormat: true})
+		l.bolt, err = raftboltdb.New(raftboltdb.Options{
+			Path:                    path,
+			BoltOptions:             options(),
+			NoSync:                  !synced,
+			MsgpackUseNewTimeFormat: true,
+		})
 		return err
 	})
 	if err != nil {
@@ -98,7 +103,12 @@ func (l *Log) load() error {
 		return l.store(nil, 0)
 	}
 	if last != endKey || !known {
-		return disk.Damaged(l.path, errors.New("it has no record of its last entry or of its term: it is truncated or was written by another program"))
+		return disk.Damaged(
+			l.path,
+			errors.New(
+				"it has no record of its last entry or of its term: it is truncated or was written by another program",
+			),
+		)
 	}
 	return l.loadEnd()
 }
@@ -123,7 +133,10 @@ func (l *Log) loadEnd() error {
 			return err
 		}
 		if got := checksum(&entry); got != sum {
-			return disk.Damaged(l.path, fmt.Errorf("its last entry, %d, has the checksum %08x, want %08x", last, got, sum))
+			return disk.Damaged(
+				l.path,
+				fmt.Errorf("its last entry, %d, has the checksum %08x, want %08x", last, got, sum),
+			)
 		}
 	}
 	l.last.Store(last)
@@ -175,7 +188,10 @@ func (l *Log) read(index uint64, entry *raft.Log) error {
 	case len(sum) != 5 || sum[0] != format:
 		return disk.Damaged(l.path, fmt.Errorf("entry %d has no checksum of format %d", index, format))
 	case binary.BigEndian.Uint32(sum[1:]) != checksum(entry):
-		return disk.Damaged(l.path, fmt.Errorf("entry %d has the checksum %08x, want %08x", index, checksum(entry), sum[1:]))
+		return disk.Damaged(
+			l.path,
+			fmt.Errorf("entry %d has the checksum %08x, want %08x", index, checksum(entry), sum[1:]),
+		)
 	}
 	entry.Extensions = nil
 	return nil
@@ -192,8 +208,10 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	last := entries[len(entries)-1].Index
 	for _, e := range entries {
 		if e.Index == 0 || e.Index > min(last, maxIndex) || len(e.Extensions) > 0 {
-			return fmt.Errorf("storing entry %d before %d with %d bytes of extensions: want ascending entries without extensions",
-				e.Index, last, len(e.Extensions))
+			return fmt.Errorf(
+				"storing entry %d before %d with %d bytes of extensions: want ascending entries without extensions",
+				e.Index, last, len(e.Extensions),
+			)
 		}
 	}
 	return l.store(entries, last)

@@ -41,7 +41,8 @@ func TestDamagedLog(t *testing.T) {
 		t.Errorf("%d of %d flipped bits were noticed: the test shows nothing", refused, tried)
 	}
 	for size := 1; size < len(content); size += 4093 {
-		if !checkDamaged(t, fmt.Sprintf("%d of %d bytes", size, len(content)), path, content[:size], high) && size < len(content)/2 {
+		if !checkDamaged(t, fmt.Sprintf("%d of %d bytes", size, len(content)), path, content[:size], high) &&
+			size < len(content)/2 {
 			t.Errorf("a file cut to %d of %d bytes was taken", size, len(content))
 		}
 	}
@@ -64,7 +65,11 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 	if last, err := l.LastIndex(); last != high || err != nil {
 		t.Errorf("LastIndex() with %s = %d, %v, want %d or a refusal", what, last, err, high)
 	}
-	for key, want := range map[string]string{"CurrentTerm": "\x00\x00\x00\x00\x00\x00\x00\x03", "LastVoteTerm": "\x00\x00\x00\x00\x00\x00\x00\x03", "LastVoteCand": "n1"} {
+	for key, want := range map[string]string{
+		"CurrentTerm":  "\x00\x00\x00\x00\x00\x00\x00\x03",
+		"LastVoteTerm": "\x00\x00\x00\x00\x00\x00\x00\x03",
+		"LastVoteCand": "n1",
+	} {
 		if got, err := l.Get([]byte(key)); err != nil || string(got) != want {
 			t.Errorf("Get(%s) with %s = %q, %v, want %q or a refusal", key, what, got, err, want)
 		}
@@ -74,12 +79,16 @@ func checkDamaged(t *testing.T, what, path string, content []byte, high uint64) 
 		err := l.GetLog(index, &got)
 		if err == nil {
 			want := entry(index, got.Term)
-			if !bytes.Equal(got.Data, want.Data) || got.Index != index || got.Type != want.Type || (got.Term != 1 && index < high) {
+			if !bytes.Equal(got.Data, want.Data) ||
+				got.Index != index ||
+				got.Type != want.Type ||
+				(got.Term != 1 && index < high) {
 				t.Fatalf("GetLog(%d) with %s is not what was stored", index, what)
 			}
 		} else if disk.IsDamaged(err) {
 			refused = true
-		} else if !errors.Is(err, raft.ErrLogNotFound) { // a leader then sends a snapshot, and a node that needs the entry reports an error
+		} else if !errors.Is(err, raft.ErrLogNotFound) {
+			// a leader then sends a snapshot, and a node that needs the entry reports an error
 			t.Errorf("GetLog(%d) with %s = %v, want the entry or a damaged file", index, what, err)
 		}
 	}
@@ -134,7 +143,8 @@ func TestCompact(t *testing.T) {
 	}
 	info, err := os.Stat(path)
 	if err != nil || info.Size() != s.After || s.After*2 > s.Before || info.Mode().Perm() != 0o600 {
-		t.Errorf("Compact() from %d bytes left %d, %v with mode %v, want less than half of it, for the owner alone", s.Before, s.After, err, info.Mode())
+		t.Errorf("Compact() from %d bytes left %d, %v with mode %v, want less than half of it, for the owner alone",
+			s.Before, s.After, err, info.Mode())
 	}
 	wantEntries(t, open(t, path), 591, 600)
 }

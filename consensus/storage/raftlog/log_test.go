@@ -37,7 +37,12 @@ func fill(t testing.TB, l *Log, low, high, term uint64) {
 }
 
 func entry(index, term uint64) *raft.Log {
-	return &raft.Log{Index: index, Term: term, Type: raft.LogCommand, Data: bytes.Repeat([]byte{byte(index)}, int(index%7)*700+1)}
+	return &raft.Log{
+		Index: index,
+		Term:  term,
+		Type:  raft.LogCommand,
+		Data:  bytes.Repeat([]byte{byte(index)}, int(index%7)*700+1),
+	}
 }
 
 func wantEntries(t *testing.T, l *Log, low, high uint64) {
@@ -54,8 +59,11 @@ func wantEntries(t *testing.T, l *Log, low, high uint64) {
 		var got raft.Log
 		if err := l.GetLog(index, &got); err != nil {
 			t.Errorf("GetLog(%d) = %v", index, err)
-		} else if want := entry(index, got.Term); !bytes.Equal(got.Data, want.Data) || got.Index != index || got.Extensions != nil {
-			t.Errorf("GetLog(%d) = entry %d with %d bytes, want %d bytes as stored", index, got.Index, len(got.Data), len(want.Data))
+		} else if want := entry(index, got.Term); !bytes.Equal(got.Data, want.Data) ||
+			got.Index != index ||
+			got.Extensions != nil {
+			t.Errorf("GetLog(%d) = entry %d with %d bytes, want %d bytes as stored",
+				index, got.Index, len(got.Data), len(want.Data))
 		}
 	}
 	var none raft.Log
@@ -148,7 +156,11 @@ func sample(t testing.TB, high uint64) (path string, content []byte) {
 	path = filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
 	fill(t, l, 1, high, 1)
-	err := errors.Join(l.SetUint64([]byte("CurrentTerm"), 3), l.SetUint64([]byte("LastVoteTerm"), 3), l.Set([]byte("LastVoteCand"), []byte("n1")))
+	err := errors.Join(
+		l.SetUint64([]byte("CurrentTerm"), 3),
+		l.SetUint64([]byte("LastVoteTerm"), 3),
+		l.Set([]byte("LastVoteCand"), []byte("n1")),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -241,7 +253,10 @@ func TestLogOfALaterFormatIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	l := open(t, path)
 	record := []byte{format + 1}
-	err := errors.Join(l.bolt.Set(stableKey, binary.BigEndian.AppendUint32(record, crc32.Checksum(record, castagnoli))), l.Close())
+	err := errors.Join(
+		l.bolt.Set(stableKey, binary.BigEndian.AppendUint32(record, crc32.Checksum(record, castagnoli))),
+		l.Close(),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

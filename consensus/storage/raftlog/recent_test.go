@@ -37,7 +37,8 @@ func TestCacheAgreesWithFile(t *testing.T) {
 			err := l.GetLog(index, &got)
 			wantErr := l.read(index, &want)
 			if err != wantErr || got.Term != want.Term || !bytes.Equal(got.Data, want.Data) {
-				t.Fatalf("step %d: entry %d has term %d, %v; the file has term %d, %v", term, index, got.Term, err, want.Term, wantErr)
+				t.Fatalf("step %d: entry %d has term %d, %v; the file has term %d, %v",
+					term, index, got.Term, err, want.Term, wantErr)
 			}
 		}
 	}

@@ -59,7 +59,8 @@ func checkStructure(path string) error {
 	if err == nil {
 		err = s.page(s.meta.root, nil, nil, 0)
 	}
-	if err == nil && s.buckets == 0 && s.meta.transaction > 1 { // raft-boltdb would create them again, and the node would forget its vote
+	// raft-boltdb would create them again, and the node would forget its vote
+	if err == nil && s.buckets == 0 && s.meta.transaction > 1 {
 		err = fmt.Errorf("it has no buckets after %d transactions", s.meta.transaction)
 	}
 	if err != nil {
@@ -96,10 +97,12 @@ func (s *structure) headers() error {
 		s.meta = second
 	}
 	if d := first.transaction - second.transaction; (d != 1 && -d != 1) || first.pageSize != second.pageSize {
-		return fmt.Errorf("its headers are of transactions %d and %d, want two that follow each other", first.transaction, second.transaction)
+		return fmt.Errorf("its headers are of transactions %d and %d, want two that follow each other",
+			first.transaction, second.transaction)
 	}
 	if s.size/s.meta.pageSize < s.meta.pages {
-		return fmt.Errorf("it is truncated: it has %d bytes, want %d pages of %d", s.size, s.meta.pages, s.meta.pageSize)
+		return fmt.Errorf("it is truncated: it has %d bytes, want %d pages of %d",
+			s.size, s.meta.pages, s.meta.pageSize)
 	}
 	return nil
 }
@@ -111,7 +114,8 @@ func (s *structure) header(at, id uint64) (m meta, err error) {
 	}
 	le := binary.LittleEndian
 	if le.Uint64(b) != id || le.Uint16(b[8:]) != metaPage {
-		return m, fmt.Errorf("page %d says that it is page %d of kind %d, want a header", id, le.Uint64(b), le.Uint16(b[8:]))
+		return m, fmt.Errorf("page %d says that it is page %d of kind %d, want a header",
+			id, le.Uint64(b), le.Uint16(b[8:]))
 	}
 	b = b[pageHeader:]
 	h := fnv.New64a()
@@ -119,7 +123,12 @@ func (s *structure) header(at, id uint64) (m meta, err error) {
 	if le.Uint32(b) != metaMagic || le.Uint32(b[4:]) != metaVersion || le.Uint64(b[metaBytes-8:]) != h.Sum64() {
 		return m, fmt.Errorf("header %d has a wrong checksum", id)
 	}
-	return meta{pageSize: uint64(le.Uint32(b[8:])), root: le.Uint64(b[16:]), pages: le.Uint64(b[40:]), transaction: le.Uint64(b[48:])}, nil
+	return meta{
+		pageSize:    uint64(le.Uint32(b[8:])),
+		root:        le.Uint64(b[16:]),
+		pages:       le.Uint64(b[40:]),
+		transaction: le.Uint64(b[48:]),
+	}, nil
 }
 
 // page checks a page and its descendants, whose keys must be in [low, high). A nil bound is open.
@@ -157,7 +166,12 @@ func (s *structure) page(id uint64, low, high []byte, depth int) error {
 }
 
 // elements checks the elements of a page. part returns a byte range of the page.
-func (s *structure) elements(name string, part func(from, n uint64) ([]byte, error), low, high []byte, depth int) error {
+func (s *structure) elements(
+	name string,
+	part func(from, n uint64) ([]byte, error),
+	low, high []byte,
+	depth int,
+) error {
 	le := binary.LittleEndian
 	head, err := part(0, pageHeader)
 	if err != nil {
@@ -212,7 +226,13 @@ func (s *structure) elements(name string, part func(from, n uint64) ([]byte, err
 }
 
 // value checks the bounds of a value and descends into a bucket: root page (8), sequence (8) and, if the root is 0, an inline page.
-func (s *structure) value(name string, part func(from, n uint64) ([]byte, error), flags uint32, from, n uint64, depth int) error {
+func (s *structure) value(
+	name string,
+	part func(from, n uint64) ([]byte, error),
+	flags uint32,
+	from, n uint64,
+	depth int,
+) error {
 	if flags == 0 {
 		if n > 0 {
 			_, err := part(from+n-1, 1)

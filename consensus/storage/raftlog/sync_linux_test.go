@@ -29,7 +29,10 @@ func TestEveryWriteIsSynced(t *testing.T) {
 			}
 			defer l.Close()
 			// Free pages spare bbolt from growing the file, which would fail too.
-			err = errors.Join(l.StoreLogs([]*raft.Log{entry(5, 1), entry(6, 1), {Index: 7, Data: make([]byte, 256<<10)}}), l.DeleteRange(7, 7))
+			err = errors.Join(
+				l.StoreLogs([]*raft.Log{entry(5, 1), entry(6, 1), {Index: 7, Data: make([]byte, 256<<10)}}),
+				l.DeleteRange(7, 7),
+			)
 			if err != nil {
 				t.Fatal(err)
 			}

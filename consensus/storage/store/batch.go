@@ -180,7 +180,12 @@ func scan(r pebble.Reader, lower, upper []byte, f func(key, value []byte) error)
 	return walk(r, lower, upper, (*pebble.Iterator).First, (*pebble.Iterator).Next, f)
 }
 
-func walk(r pebble.Reader, lower, upper []byte, first, next func(*pebble.Iterator) bool, f func(key, value []byte) error) error {
+func walk(
+	r pebble.Reader,
+	lower, upper []byte,
+	first, next func(*pebble.Iterator) bool,
+	f func(key, value []byte) error,
+) error {
 	it, err := r.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return err

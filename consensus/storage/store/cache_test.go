@@ -21,8 +21,10 @@ func TestCacheHasItsShards(t *testing.T) {
 		for _, state := range []int64{0, 5 * gib, 20 * gib} {
 			cache := pebble.NewCache(defaultCache(state, false))
 			shards := int64(reflect.ValueOf(cache).Elem().FieldByName("shards").Len())
-			if room := (cache.MaxSize() - 2*memTableSize) / shards; room < minShard { // Pebble takes the memtables out of the cache
-				t.Errorf("on %d cores with a state of %d bytes: %d shards of %d bytes, want at least %d bytes", cores, state, shards, room, minShard)
+			// Pebble takes the memtables out of the cache
+			if room := (cache.MaxSize() - 2*memTableSize) / shards; room < minShard {
+				t.Errorf("on %d cores with a state of %d bytes: %d shards of %d bytes, want at least %d bytes",
+					cores, state, shards, room, minShard)
 			}
 			cache.Unref()
 		}
@@ -83,7 +85,8 @@ func TestPeekReadsOneDataBlock(t *testing.T) {
 	v := settled(t, s)
 	found := 0
 	asked, _ := blocksRead(s, func() {
-		for position := uint64(parts - 1); position < parts; position -= 2 { // downwards, or Pebble would step instead of seeking
+		// downwards, or Pebble would step instead of seeking
+		for position := uint64(parts - 1); position < parts; position -= 2 {
 			err := v.Peek(PartKey("310000", position, 0), func([]byte) error {
 				found++
 				return nil

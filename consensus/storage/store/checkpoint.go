@@ -35,7 +35,12 @@ func (s *Store) Checkpoint(keys ...[]byte) (*Checkpoint, error) {
 	s.checkpoints++
 	dir := s.cfg.FS.PathJoin(s.cfg.Dir, fmt.Sprintf("checkpoint-%d", s.checkpoints))
 	s.mu.Unlock()
-	c := &Checkpoint{store: s, dir: dir, head: Header{Cluster: s.cfg.Cluster, crc: s.cfg.Keys != nil}, values: map[string][]byte{}}
+	c := &Checkpoint{
+		store:  s,
+		dir:    dir,
+		head:   Header{Cluster: s.cfg.Cluster, crc: s.cfg.Keys != nil},
+		values: map[string][]byte{},
+	}
 	if err := s.cfg.FS.RemoveAll(dir); err != nil {
 		return nil, fmt.Errorf("making a checkpoint: %w", err)
 	}

@@ -74,7 +74,11 @@ func coveredFiles(names []string, closed bool) []string {
 	var files []string
 	for _, name := range names {
 		manifest := strings.HasPrefix(name, "MANIFEST-")
-		if manifest || (closed && (strings.HasSuffix(name, ".log") || strings.HasPrefix(name, "OPTIONS-") || strings.HasPrefix(name, "marker."))) {
+		if manifest ||
+			(closed &&
+				(strings.HasSuffix(name, ".log") ||
+					strings.HasPrefix(name, "OPTIONS-") ||
+					strings.HasPrefix(name, "marker."))) {
 			files = append(files, name)
 		}
 	}
@@ -159,7 +163,9 @@ func (s *Store) verifyChecksums(number uint64) error {
 // written.
 func (s *Store) clearClosed(was checksums) error {
 	was.Closed = false
-	was.Files = slices.DeleteFunc(was.Files, func(f fileChecksum) bool { return !strings.HasPrefix(f.Name, "MANIFEST-") })
+	was.Files = slices.DeleteFunc(was.Files, func(f fileChecksum) bool {
+		return !strings.HasPrefix(f.Name, "MANIFEST-")
+	})
 	return s.writeChecksums(was)
 }
 

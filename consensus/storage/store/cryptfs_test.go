@@ -96,7 +96,10 @@ func crashing(mem *vfs.MemFS, f func(crash func() cryptfs.Database)) cryptfs.Dat
 			for _, percent := range []int{0, 50} {
 				if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
 					f(func() cryptfs.Database {
-						clone := mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(rand.Uint64(), 0))})
+						clone := mem.CrashClone(vfs.CrashCloneCfg{
+							UnsyncedDataPercent: percent,
+							RNG:                 rand.New(rand.NewPCG(rand.Uint64(), 0)),
+						})
 						return cryptfs.Database{Disk: clone, Keys: keys, Name: "test"}
 					})
 				}
@@ -161,11 +164,17 @@ func TestTamperingIsRefusedByName(t *testing.T) {
 			t.Errorf("%s: want a key in its plaintext and none on the disk", path)
 		}
 		changed[len(changed)/2] ^= 1
-		for what, bad := range map[string][]byte{"changed": changed, "plain": plain, "renamed": keys.Encrypt(plain, "test/000099.sst")} {
+		for what, bad := range map[string][]byte{
+			"changed": changed,
+			"plain":   plain,
+			"renamed": keys.Encrypt(plain, "test/000099.sst"),
+		} {
 			d := cryptfs.Database{Disk: mem.CrashClone(vfs.CrashCloneCfg{}), Keys: keys, Name: "test"}
 			must(0, disk.WriteSynced(d.Disk, path, bytes.NewReader(bad)))
 			for _, err := range []error{d.Verify("/db"), read(d, rows)} {
-				if err == nil || !strings.Contains(err.Error(), path) || pebble.IsCorruptionError(err) == (what == "plain") {
+				if err == nil ||
+					!strings.Contains(err.Error(), path) ||
+					pebble.IsCorruptionError(err) == (what == "plain") {
 					t.Errorf("%s %s: %v, want a refusal with its name", what, path, err)
 				}
 			}

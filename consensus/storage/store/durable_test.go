@@ -50,7 +50,10 @@ func newDiskRun(archive []byte, ask func(*diskRun, consensustest.Op) consensuste
 func (l *diskRun) crash(seed int) []*vfs.MemFS {
 	var clones []*vfs.MemFS
 	for _, percent := range []int{0, 100, 50} {
-		clones = append(clones, l.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: newRNG(seed + percent)}))
+		clones = append(clones, l.fs.CrashClone(vfs.CrashCloneCfg{
+			UnsyncedDataPercent: percent,
+			RNG:                 newRNG(seed + percent),
+		}))
 	}
 	return clones
 }
@@ -74,7 +77,13 @@ func (l *diskRun) promise(index uint64) {
 
 // live uses the store like a node: it commits, takes snapshots, restores one and stops. Like Raft, it ignores non-fatal errors.
 func (l *diskRun) live() {
-	s, err := Open(Config{FS: l.faulty, Dir: "state", Cluster: trust.Digest{7}, Logger: slog.New(slog.DiscardHandler), Fatal: l.fatal})
+	s, err := Open(Config{
+		FS:      l.faulty,
+		Dir:     "state",
+		Cluster: trust.Digest{7},
+		Logger:  slog.New(slog.DiscardHandler),
+		Fatal:   l.fatal,
+	})
 	if err != nil {
 		return
 	}
@@ -199,7 +208,8 @@ func (c *checker) checkOne(what string, fs vfs.FS, promised uint64, mayRefuse bo
 func (c *checker) enough() {
 	c.t.Helper()
 	if c.restored == 0 || c.not == 0 || 10*c.refused > c.restored+c.not {
-		c.t.Errorf("%d states were restored, %d not, %d refused; want both, and few refused", c.restored, c.not, c.refused)
+		c.t.Errorf("%d states were restored, %d not, %d refused; want both, and few refused",
+			c.restored, c.not, c.refused)
 	}
 }
 

@@ -98,7 +98,8 @@ func EventKeys(p trust.Province, kind uint8, from trust.Subject) (lower, upper [
 func EventPosition(key []byte) (position uint64, index uint32, err error) {
 	const at = eventPrefix + authoritySize
 	if len(key) <= at || key[0] != tableEvent || key[at] > 8 || len(key) != at+1+int(key[at])+2 {
-		return 0, 0, fmt.Errorf("a key of %d bytes in table %q is not that of an event", len(key), key[:min(1, len(key))])
+		return 0, 0, fmt.Errorf("a key of %d bytes in table %q is not that of an event",
+			len(key), key[:min(1, len(key))])
 	}
 	for _, b := range key[at+1 : len(key)-2] {
 		position = position<<8 | uint64(b)

@@ -30,7 +30,10 @@ func (s *Store) Fill(name string, f func(put func(key, value []byte))) (err erro
 			paths = append(paths, s.cfg.FS.PathJoin(s.cfg.Dir, fmt.Sprint(name, "-", len(paths))))
 			var file vfs.File
 			if file, err = s.cfg.FS.Create(paths[len(paths)-1], vfs.WriteCategoryUnspecified); err == nil {
-				w = sstable.NewWriter(objstorageprovider.NewFileWritable(file), o.MakeWriterOptions(len(o.Levels)-1, db.TableFormat()))
+				w = sstable.NewWriter(
+					objstorageprovider.NewFileWritable(file),
+					o.MakeWriterOptions(len(o.Levels)-1, db.TableFormat()),
+				)
 			}
 		}
 		if err == nil {

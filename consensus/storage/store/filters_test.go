@@ -64,10 +64,17 @@ func TestAbsentSubjectsReadNoData(t *testing.T) {
 	}
 	found, excluded, passed := ask("absent")
 	if found != 0 || excluded+passed != asked || passed > asked/20 {
-		t.Errorf("%d absent subjects: %d found, %d excluded by the filter, %d passed it; want none found and hardly any passed", asked, found, excluded, passed)
+		t.Errorf(
+			"%d absent subjects: %d found, %d excluded by the filter, %d passed it; want none found and hardly any passed",
+			asked,
+			found,
+			excluded,
+			passed,
+		)
 	}
 	found, excluded, passed = ask("present")
 	if found != asked || excluded != 0 || passed != asked {
-		t.Errorf("%d present subjects: %d found, %d excluded by the filter, %d passed it; want all found and passed", asked, found, excluded, passed)
+		t.Errorf("%d present subjects: %d found, %d excluded by the filter, %d passed it; want all found and passed",
+			asked, found, excluded, passed)
 	}
 }

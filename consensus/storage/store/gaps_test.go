@@ -25,7 +25,12 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 		}
 	}
 	fs := vfs.NewMem()
-	cfg := Config{FS: fs, Dir: "state", Logger: slog.New(slog.DiscardHandler), Keys: trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(nil))))}
+	cfg := Config{
+		FS:     fs,
+		Dir:    "state",
+		Logger: slog.New(slog.DiscardHandler),
+		Keys:   trusttest.Must(atrest.NewKeys(trusttest.Must(sm2sig.Generate(nil)))),
+	}
 	s := trusttest.Must(Open(cfg))
 	manifest := fs.PathJoin(s.path(first), slices.Max(coveredFiles(trusttest.Must(fs.List(s.path(first))), false)))
 	short := trusttest.Must(ReadFile(fs, manifest, 1<<20))
@@ -38,7 +43,8 @@ func TestAnEncryptedStateSkipsNoEntry(t *testing.T) {
 
 	check(disk.WriteSynced(fs, manifest, bytes.NewReader(short)))
 	_, err := Open(cfg)
-	if !disk.IsDamaged(err) || !strings.Contains(err.Error(), "it continues entry 1, but the earlier files end at entry 0") {
+	if !disk.IsDamaged(err) ||
+		!strings.Contains(err.Error(), "it continues entry 1, but the earlier files end at entry 0") {
 		t.Fatalf("Open with a shortened manifest = %v, want a gap", err)
 	}
 	check(disk.WriteSynced(fs, manifest, bytes.NewReader(whole)))

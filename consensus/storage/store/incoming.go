@@ -120,7 +120,8 @@ func (s *Store) Install(in *Incoming) error {
 	if err := old.release(); err != nil { // the new database is in use regardless
 		s.cfg.Logger.Warn("the replaced database was not closed cleanly", "error", err)
 	}
-	if err := s.recordChecksums(false); err != nil { // fatal, because after a plain error the caller would assume the old state
+	// fatal, because after a plain error the caller would assume the old state
+	if err := s.recordChecksums(false); err != nil {
 		s.cfg.Fatal(err)
 		return err
 	}
@@ -150,7 +151,8 @@ func (s *Store) Restored() int {
 func checkRestored(db *pebble.DB, head Header) error {
 	index, term, err := loadApplied(db)
 	if err == nil && (index != head.Index || term != head.Term) {
-		err = fmt.Errorf("the archive says entry %d of term %d, its database %d of %d", head.Index, head.Term, index, term)
+		err = fmt.Errorf("the archive says entry %d of term %d, its database %d of %d",
+			head.Index, head.Term, index, term)
 	}
 	return err
 }
@@ -169,7 +171,8 @@ func (in *Incoming) unpack(r io.Reader) error {
 		return fmt.Errorf("the archive is of cluster %s, this is cluster %s", head.Cluster.Short(), own.Short())
 	}
 	if usage, err := fs.GetDiskUsage(in.store.cfg.Dir); err == nil && usage.AvailBytes < head.Size {
-		return fmt.Errorf("the archive has %d bytes, but only %d are free: %w", head.Size, usage.AvailBytes, syscall.ENOSPC)
+		return fmt.Errorf("the archive has %d bytes, but only %d are free: %w",
+			head.Size, usage.AvailBytes, syscall.ENOSPC)
 	}
 	if err := fs.RemoveAll(dir); err != nil {
 		return err

@@ -10,38 +10,69 @@ import (
 
 // The first byte of a key says which table it belongs to. A province takes six bytes, and a number eight, big-endian.
 const (
-	tableMeta         = 'm'
-	tableNational     = 'n' // sequence → national list
-	tableRival        = 'r' // digest → national list of another chain, kept forever
-	tableList         = 'l' // province, digest → trust list
-	tableProvince     = 'p' // province → state of its log and list
-	tableHead         = 'h' // province → last signed or accepted head
-	tablePastHead     = 'H' // province, epoch, list number, hour → earlier head
-	tablePending      = 'w' // province → payload that waits for its signature
-	tableEvidence     = 'q' // province → two heads of its epoch that contradict each other
-	tablePast         = 'g' // province, epoch → the same, kept forever
-	tableLeaf         = 'b' // province, position, part → part of a leaf
-	tableLeafMetadata = 'i' // province, index → position of a leaf, and metadata for counting it
-	tableBatch        = 'd' // province, digest of a signed batch → position of its leaf
-	tableMinHead      = 'f' // province → lowest head that may be accepted
-	tableUnpublished  = 'u' // province, position → leaf beyond the last head of a recovering cluster
-	tableEvent        = 'e' // province, kind, short subject | authority, position, index → nothing
-	tableTruncated    = 'C' // province, kind, subject, authority, position, index, recorded → adverse event that a new epoch removed
-	tableMember       = 'c' // id → node that joined or was removed
-	tableToken        = 't' // digest → join token
-	tableRegistration = 'y' // id → the node's data directory and intended voting role
-	tableNode         = 's' // province, level, index → root of a perfect subtree of the log
-	tableFacts        = 'x' // province → the leader's findings about the trust list in force
-	tablePiece        = 'j' // index → piece of an incomplete large command
-	tableCount        = 'I' // province → how the leaves of its log count
-	tableDecided      = 'a' // ring slot → digest of the decisions up to an entry
-	tableNote         = 'N' // space, expiry, name → short-lived note
-	tableObjection    = 'O' // 0, id → objection; 1, province, filer → number of objections
-	tableSettings     = 'S' // name → the province settings, or the number of their writes
-	tableProposal     = 'A' // digest of authority, id → proposal for a second officer
-	tableProposed     = 'E' // id → events of an open proposal
-	tableUsed         = 'k' // digest of authority and idempotency key → the write that used it
-	tableKeyQueue     = 'o' // digest of authority (→ the queue's ends), serial (→ keys of one batch)
+	tableMeta = 'm'
+	// sequence → national list
+	tableNational = 'n'
+	// digest → national list of another chain, kept forever
+	tableRival = 'r'
+	// province, digest → trust list
+	tableList = 'l'
+	// province → state of its log and list
+	tableProvince = 'p'
+	// province → last signed or accepted head
+	tableHead = 'h'
+	// province, epoch, list number, hour → earlier head
+	tablePastHead = 'H'
+	// province → payload that waits for its signature
+	tablePending = 'w'
+	// province → two heads of its epoch that contradict each other
+	tableEvidence = 'q'
+	// province, epoch → the same, kept forever
+	tablePast = 'g'
+	// province, position, part → part of a leaf
+	tableLeaf = 'b'
+	// province, index → position of a leaf, and metadata for counting it
+	tableLeafMetadata = 'i'
+	// province, digest of a signed batch → position of its leaf
+	tableBatch = 'd'
+	// province → lowest head that may be accepted
+	tableMinHead = 'f'
+	// province, position → leaf beyond the last head of a recovering cluster
+	tableUnpublished = 'u'
+	// province, kind, short subject | authority, position, index → nothing
+	tableEvent = 'e'
+	// province, kind, subject, authority, position, index, recorded → adverse event that a new epoch removed
+	tableTruncated = 'C'
+	// id → node that joined or was removed
+	tableMember = 'c'
+	// digest → join token
+	tableToken = 't'
+	// id → the node's data directory and intended voting role
+	tableRegistration = 'y'
+	// province, level, index → root of a perfect subtree of the log
+	tableNode = 's'
+	// province → the leader's findings about the trust list in force
+	tableFacts = 'x'
+	// index → piece of an incomplete large command
+	tablePiece = 'j'
+	// province → how the leaves of its log count
+	tableCount = 'I'
+	// ring slot → digest of the decisions up to an entry
+	tableDecided = 'a'
+	// space, expiry, name → short-lived note
+	tableNote = 'N'
+	// 0, id → objection; 1, province, filer → number of objections
+	tableObjection = 'O'
+	// name → the province settings, or the number of their writes
+	tableSettings = 'S'
+	// digest of authority, id → proposal for a second officer
+	tableProposal = 'A'
+	// id → events of an open proposal
+	tableProposed = 'E'
+	// digest of authority and idempotency key → the write that used it
+	tableUsed = 'k'
+	// digest of authority (→ the queue's ends), serial (→ keys of one batch)
+	tableKeyQueue = 'o'
 )
 
 const provinceSize = 6

@@ -93,7 +93,8 @@ func (s *Store) diskSlow(info vfs.DiskSlowInfo) {
 		t.SlowDisk++
 		t.SlowAt = time.Now()
 	})
-	s.cfg.Logger.Warn("the disk is slow", "file", info.Path, "operation", info.OpType.String(), "duration", info.Duration)
+	s.cfg.Logger.Warn("the disk is slow",
+		"file", info.Path, "operation", info.OpType.String(), "duration", info.Duration)
 }
 
 // Size contains the database's resource usage.

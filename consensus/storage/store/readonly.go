@@ -147,7 +147,9 @@ func (f *frozenFS) checkUnchanged() error {
 		if !slices.Equal(names, held) {
 			return errChanging
 		}
-		logs := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.HasSuffix(name, ".log") })
+		logs := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+			return !strings.HasSuffix(name, ".log")
+		})
 		for _, name := range append(coveredFiles(names, false), logs[:max(0, len(logs)-1)]...) {
 			path := f.PathJoin(dir, name)
 			if info, err := f.FS.Stat(path); err != nil {

@@ -39,7 +39,10 @@ func TestCrashWhileOpeningAgain(t *testing.T) {
 	watched := consensustest.NewFaultyFS(fs, func(consensustest.Op) consensustest.Fault {
 		mu.Lock()
 		defer mu.Unlock()
-		clones = append(clones, fs.CrashClone(vfs.CrashCloneCfg{}), fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))}))
+		clones = append(clones, fs.CrashClone(vfs.CrashCloneCfg{}), fs.CrashClone(vfs.CrashCloneCfg{
+			UnsyncedDataPercent: 100,
+			RNG:                 rand.New(rand.NewPCG(1, 1)),
+		}))
 		return consensustest.None
 	})
 	again, err := Open(config(watched))
@@ -95,7 +98,12 @@ func TestOpenDoesNotWaitForACompaction(t *testing.T) {
 
 func TestCompactionDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, err := Open(Config{FS: vfs.NewMem(), Dir: "state", Logger: slog.New(slog.DiscardHandler), CompactionDelay: time.Minute})
+		s, err := Open(Config{
+			FS:              vfs.NewMem(),
+			Dir:             "state",
+			Logger:          slog.New(slog.DiscardHandler),
+			CompactionDelay: time.Minute,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -46,9 +46,15 @@ func fillDuringRewrite(t *testing.T, writes int64) bool {
 	var told atomic.Bool
 	left.Store(1 << 40)
 	mem := vfs.NewCrashableMem()
-	cfg := Config{Dir: "state", Logger: slog.New(slog.DiscardHandler), Background: func(err error) { told.Store(errors.Is(err, syscall.ENOSPC)) }}
+	cfg := Config{
+		Dir:        "state",
+		Logger:     slog.New(slog.DiscardHandler),
+		Background: func(err error) { told.Store(errors.Is(err, syscall.ENOSPC)) },
+	}
 	cfg.FS = errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpFileWrite) && strings.HasSuffix(op.Path, ".sst") && left.Add(-1) < 0 {
+		if (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpFileWrite) &&
+			strings.HasSuffix(op.Path, ".sst") &&
+			left.Add(-1) < 0 {
 			return &errnoError{syscall.ENOSPC}
 		}
 		return nil

@@ -36,8 +36,10 @@ type Config struct {
 	Dir     string // contains CURRENT and the databases; created if missing
 	Cluster trust.Digest
 	Logger  *slog.Logger
-	Cache   int64        // block cache size in bytes, at least pebbledb.LeastCache; 0: 192 MiB, and more for a state above 2.6 GiB
-	Keys    *atrest.Keys // encrypt the databases and checkpoints; nil: plain. Archives are always plain.
+	// block cache size in bytes, at least pebbledb.LeastCache; 0: 192 MiB, and more for a state above 2.6 GiB
+	Cache int64
+	// encrypt the databases and checkpoints; nil: plain. Archives are always plain.
+	Keys *atrest.Keys
 
 	Small bool // halves the memtables and lowers the default cache to 80 MiB, for a process that must fit 512 MB
 
@@ -150,10 +152,14 @@ func (s *Store) finishOpen(fresh bool) error {
 			return err
 		}
 		if index != 0 {
-			return disk.Damaged(s.cfg.FS.PathJoin(s.cfg.Dir, current), fmt.Errorf("it is missing, but a database at entry %d exists", index))
+			return disk.Damaged(
+				s.cfg.FS.PathJoin(s.cfg.Dir, current),
+				fmt.Errorf("it is missing, but a database at entry %d exists", index),
+			)
 		}
 	}
-	if err := syncDirAndParent(s.cfg.FS, s.cfg.Dir); err != nil { // CURRENT must be durable before old databases are removed
+	// CURRENT must be durable before old databases are removed
+	if err := syncDirAndParent(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}
 	if err := s.Sync(); err != nil {
@@ -178,7 +184,10 @@ func (s *Store) create() error {
 	for _, name := range names {
 		number, err := strconv.ParseUint(name, 10, 64)
 		if err == nil && number != first {
-			return disk.Damaged(s.cfg.FS.PathJoin(s.cfg.Dir, current), fmt.Errorf("it is missing, but database %s exists", name))
+			return disk.Damaged(
+				s.cfg.FS.PathJoin(s.cfg.Dir, current),
+				fmt.Errorf("it is missing, but database %s exists", name),
+			)
 		}
 		made = made || err == nil
 	}

@@ -14,7 +14,12 @@ import (
 
 func openAt(t *testing.T, fs vfs.FS, dir ...string) *Store {
 	t.Helper()
-	s, err := Open(Config{FS: fs, Dir: fs.PathJoin(append(dir, "state")...), Cluster: trust.Digest{7}, Logger: slog.New(slog.DiscardHandler)})
+	s, err := Open(Config{
+		FS:      fs,
+		Dir:     fs.PathJoin(append(dir, "state")...),
+		Cluster: trust.Digest{7},
+		Logger:  slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +165,8 @@ func TestCrashKeepsIndexAndDataTogether(t *testing.T) {
 			})
 			v.Close()
 			if err != nil || n != index {
-				t.Fatalf("%d values after a crash at %d%%, want %d as the applied index says (%v)", n, percent, index, err)
+				t.Fatalf("%d values after a crash at %d%%, want %d as the applied index says (%v)",
+					n, percent, index, err)
 			}
 		}
 	}
@@ -293,7 +299,12 @@ func archiveOf(t *testing.T, s *Store) []byte {
 
 // For any input, Restore fails cleanly or produces exactly the archive's state.
 func FuzzRestore(f *testing.F) {
-	from, err := Open(Config{FS: vfs.NewMem(), Dir: "state", Cluster: trust.Digest{7}, Logger: slog.New(slog.DiscardHandler)})
+	from, err := Open(Config{
+		FS:      vfs.NewMem(),
+		Dir:     "state",
+		Cluster: trust.Digest{7},
+		Logger:  slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		f.Fatal(err)
 	}

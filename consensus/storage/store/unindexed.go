@@ -34,7 +34,9 @@ func (b *Batch) SetUnindexed(key []byte) {
 // reveal must precede each read or deletion from lower to upper. Replicas group entries into batches differently, so a command has to
 // see the events of the entries before it.
 func (b *Batch) reveal(lower, upper []byte) {
-	if len(b.unindexed.order) > 0 && (len(lower) == 0 || lower[0] <= tableEvent) && (len(upper) == 0 || upper[0] >= tableEvent) {
+	if len(b.unindexed.order) > 0 &&
+		(len(lower) == 0 || lower[0] <= tableEvent) &&
+		(len(upper) == 0 || upper[0] >= tableEvent) {
 		b.flushUnindexed(true)
 	}
 }

@@ -14,7 +14,10 @@ func TestUnindexedKeysKeepTheirOrderWithDeletions(t *testing.T) {
 	want := openAt(t, vfs.NewMem())
 	unindexed := s.NewBatch()
 	plain := want.NewBatch()
-	for b, set := range map[*Batch]func([]byte){unindexed: unindexed.SetUnindexed, plain: func(k []byte) { plain.Set(k, nil) }} {
+	for b, set := range map[*Batch]func([]byte){
+		unindexed: unindexed.SetUnindexed,
+		plain:     func(k []byte) { plain.Set(k, nil) },
+	} {
 		set(key(5))
 		set(key(1))
 		b.Delete(key(1))

@@ -32,7 +32,8 @@ func Take(n int) ([]int, error) {
 	defer ports.Unlock()
 	for tries := 0; len(ports.free) < n; tries++ {
 		if tries == 1000 {
-			return nil, fmt.Errorf("looking for %d free ports between %d and %d: found %d", n, firstPort, lastPort, len(ports.free))
+			return nil, fmt.Errorf("looking for %d free ports between %d and %d: found %d",
+				n, firstPort, lastPort, len(ports.free))
 		}
 		takeBlock(firstPort + portsOfBlock*rand.IntN((lastPort-firstPort)/portsOfBlock))
 	}

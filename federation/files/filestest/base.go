@@ -45,7 +45,11 @@ func NewBase(p Province) *Base {
 		Base:      true,
 		Written:   p.Head.Issued,
 		Provinces: []delta.Province{entry},
-		National:  &delta.National{First: p.National.Sequence, Lists: delta.Digests{b.addDocument(p.National.Raw)}, Payloads: delta.Digests{p.National.Digest}},
+		National: &delta.National{
+			First:    p.National.Sequence,
+			Lists:    delta.Digests{b.addDocument(p.National.Raw)},
+			Payloads: delta.Digests{p.National.Digest},
+		},
 	}
 	return b
 }
@@ -63,7 +67,10 @@ func (b *Base) addSubtree(p Province, n statuslog.Node) trust.Digest {
 		file.Leaves = run
 	} else {
 		for half := range uint64(2) {
-			file.Roots = append(file.Roots, b.addSubtree(p, statuslog.Node{Level: n.Level - 1, Index: 2*n.Index + half}))
+			file.Roots = append(file.Roots, b.addSubtree(p, statuslog.Node{
+				Level: n.Level - 1,
+				Index: 2*n.Index + half,
+			}))
 		}
 	}
 	n.Hash = file.Root(n, n.Level, n.Index)

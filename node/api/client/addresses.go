@@ -76,7 +76,8 @@ func parseFence(texts []string) (f fence, _ error) {
 		} else if name := strings.ToLower(text); domainName.MatchString(name) {
 			f.domains = append(f.domains, name)
 		} else {
-			return f, fmt.Errorf("reading where to discover addresses: %.80q, want a domain, an IP address or a range", text)
+			return f, fmt.Errorf("reading where to discover addresses: %.80q, want a domain, an IP address or a range",
+				text)
 		}
 	}
 	return f, nil
@@ -108,9 +109,14 @@ func (b *book) learn(source *address, list api.AddressList, now time.Time) {
 	b.fromNode = fromNode
 	b.expires = now.Add(min(expires.Sub(now), api.AddressListLifetime))
 	named := list.Addresses
-	rand.Shuffle(len(named), func(i, j int) { named[i], named[j] = named[j], named[i] }) // equal addresses share the clients
-	slices.SortStableFunc(named, func(x, y api.Address) int {                            // the limit drops far mirrors first
-		return cmp.Or(falseFirst(x.Mirror, y.Mirror), cmp.Compare(distance(b.region, x.Region), distance(b.region, y.Region)))
+	// equal addresses share the clients
+	rand.Shuffle(len(named), func(i, j int) { named[i], named[j] = named[j], named[i] })
+	// the limit drops far mirrors first
+	slices.SortStableFunc(named, func(x, y api.Address) int {
+		return cmp.Or(
+			falseFirst(x.Mirror, y.Mirror),
+			cmp.Compare(distance(b.region, x.Region), distance(b.region, y.Region)),
+		)
 	})
 	all := slices.Clone(b.given)
 	for _, n := range named {

@@ -67,7 +67,10 @@ func FuzzFence(f *testing.F) {
 			return
 		}
 		ip, _ := netip.ParseAddr(u.Hostname())
-		if u.Scheme != "https" || (!strings.HasSuffix("."+u.Hostname(), ".zj.example") && !fence.ranges[0].Contains(ip) && !fence.ranges[1].Contains(ip)) {
+		if u.Scheme != "https" ||
+			(!strings.HasSuffix("."+u.Hostname(), ".zj.example") &&
+				!fence.ranges[0].Contains(ip) &&
+				!fence.ranges[1].Contains(ip)) {
 			t.Errorf("admits(%q), which leads to %s", base, u)
 		}
 	})
@@ -78,11 +81,16 @@ func TestDiscovery(t *testing.T) {
 	node := newNode(t)
 	mirror := newMirror(t)
 	seed.with(func() { seed.list.Self.Region = "330000" })
-	seed.names(time.Hour, api.Address{URL: node.URL, Region: "330000"}, api.Address{URL: mirror.URL, Mirror: true, Region: "330100"})
+	seed.names(time.Hour, api.Address{URL: node.URL, Region: "330000"}, api.Address{
+		URL:    mirror.URL,
+		Mirror: true,
+		Region: "330100",
+	})
 	c := open(t, Config{Discover: loopback, Region: "330100"}, seed)
 	verifies(t, c, verdict.Valid)
 	if mirror.contacts() != 1 || node.contacts() != 0 {
-		t.Errorf("the first call made %d requests to the near mirror and %d to the far node, want 1 and 0", mirror.contacts(), node.contacts())
+		t.Errorf("the first call made %d requests to the near mirror and %d to the far node, want 1 and 0",
+			mirror.contacts(), node.contacts())
 	}
 	c.Close()
 	seed.kill()
@@ -107,15 +115,23 @@ func TestStrangerGetsNothing(t *testing.T) {
 	}
 	for name, c := range map[string]*Client{
 		"outside the fence": open(t, Config{Discover: loopback}, newNode(t).names(time.Hour, outside).does(resets)),
-		"no discovery":      open(t, Config{}, newNode(t).names(time.Hour, inside).does(resets), newNode(t).does(resets)),
-		"an expired list":   open(t, Config{Discover: loopback}, newNode(t).names(-time.Hour, inside).does(resets)),
-		"a redirect":        open(t, Config{HTTP: &http.Client{}}, newNode(t).does(redirects)),
+		"no discovery": open(
+			t,
+			Config{},
+			newNode(t).names(time.Hour, inside).does(resets),
+			newNode(t).does(resets),
+		),
+		"an expired list": open(t, Config{Discover: loopback}, newNode(t).names(-time.Hour, inside).does(resets)),
+		"a redirect":      open(t, Config{HTTP: &http.Client{}}, newNode(t).does(redirects)),
 		"named by a discovered mirror": open(t, Config{Discover: loopback},
-			newMirror(t).names(time.Hour, api.Address{URL: newNode(t).names(time.Hour, inside).does(resets).URL}).does(resets)),
+			newMirror(t).names(time.Hour, api.Address{
+				URL: newNode(t).names(time.Hour, inside).does(resets).URL,
+			}).does(resets)),
 	} {
 		for _, token := range []string{"", "token", ""} {
 			if _, err := c.VerifyAs(t.Context(), token, verdict.Request{}); err == nil || stranger.contacts() != 0 {
-				t.Fatalf("%s: VerifyAs() = %v with %d requests to the stranger, want an error and none", name, err, stranger.contacts())
+				t.Fatalf("%s: VerifyAs() = %v with %d requests to the stranger, want an error and none",
+					name, err, stranger.contacts())
 			}
 		}
 	}

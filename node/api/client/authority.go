@@ -11,7 +11,11 @@ import (
 
 // OwnBatches returns the next page of the batches of the token's authority. after is Next of the previous page; empty means the start.
 func (c *Client) OwnBatches(ctx context.Context, token, after string) (api.OwnBatches, error) {
-	return call[api.OwnBatches](ctx, c, request{path: "/v1/authority/batches?after=" + url.QueryEscape(after), token: token, again: harmless})
+	return call[api.OwnBatches](ctx, c, request{
+		path:  "/v1/authority/batches?after=" + url.QueryEscape(after),
+		token: token,
+		again: harmless,
+	})
 }
 
 // SubjectKeys returns the province's subject keys, which are secrets. It needs the token of an authority or an operator.
@@ -35,7 +39,13 @@ func (c *Client) PushNumbered(ctx context.Context, token string, in api.Events) 
 
 // Propose stores changes until a second officer decides on them. The same key and changes give the same proposal.
 func (c *Client) Propose(ctx context.Context, token, key string, in api.Events) (api.Proposal, error) {
-	return call[api.Proposal](ctx, c, request{path: "/v1/status-proposals", token: token, key: key, json: in, again: keyed(key)})
+	return call[api.Proposal](ctx, c, request{
+		path:  "/v1/status-proposals",
+		token: token,
+		key:   key,
+		json:  in,
+		again: keyed(key),
+	})
 }
 
 // Proposals returns the proposals of the token's authority, the newest first, each with only its first event.
@@ -45,5 +55,9 @@ func (c *Client) Proposals(ctx context.Context, token string) ([]api.Proposal, e
 
 // Proposal returns one proposal. It has all its events while it is open.
 func (c *Client) Proposal(ctx context.Context, token string, id trust.Digest) (api.Proposal, error) {
-	return call[api.Proposal](ctx, c, request{path: "/v1/status-proposals/" + id.String(), token: token, again: harmless})
+	return call[api.Proposal](ctx, c, request{
+		path:  "/v1/status-proposals/" + id.String(),
+		token: token,
+		again: harmless,
+	})
 }

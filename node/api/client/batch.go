@@ -33,7 +33,12 @@ func (c *Client) VerifyBatch(ctx context.Context, defaults verdict.Request, line
 	ctx, cancel := context.WithCancel(ctx)
 	responses, out := io.Pipe()
 	context.AfterFunc(ctx, func() { _ = out.CloseWithError(ctx.Err()) }) // lines may block for ever
-	b := &batch{client: c, path: "/v1/verify/batch?" + api.VerifyURLQuery(defaults), to: verifyTarget(defaults), out: out}
+	b := &batch{
+		client: c,
+		path:   "/v1/verify/batch?" + api.VerifyURLQuery(defaults),
+		to:     verifyTarget(defaults),
+		out:    out,
+	}
 	go func() { _ = out.CloseWithError(b.run(ctx, lines)) }()
 	stream := batchStream{bufio.NewReaderSize(responses, 64<<10), cancel}
 	if _, err := stream.Peek(1); err != nil && err != io.EOF {
@@ -109,7 +114,9 @@ func (b *batch) send(ctx context.Context, part []byte) error {
 		if err := b.flush(true); err != nil || len(b.open) == 0 {
 			return err
 		}
-		if b.begun || (!IsBusy(err) && statusOf(err) != http.StatusTooManyRequests) || time.Since(start) >= busyTimeout {
+		if b.begun ||
+			(!IsBusy(err) && statusOf(err) != http.StatusTooManyRequests) ||
+			time.Since(start) >= busyTimeout {
 			return err
 		}
 		select {
@@ -220,7 +227,10 @@ func readResponse(in *bufio.Reader) (line []byte, _ error) {
 // aborted returns the cause if a response ends its batch, and nil otherwise.
 func aborted(response []byte) error {
 	var r api.LineResponse
-	if !bytes.Contains(response, []byte(`"aborted"`)) || strictjson.UnmarshalResponse(response, &r) != nil || !r.Aborted || r.Error == nil {
+	if !bytes.Contains(response, []byte(`"aborted"`)) ||
+		strictjson.UnmarshalResponse(response, &r) != nil ||
+		!r.Aborted ||
+		r.Error == nil {
 		return nil
 	}
 	return &ProblemError{*r.Error}

@@ -57,7 +57,8 @@ func TestBatchInParts(t *testing.T) {
 			fmt.Fprint(w, answers(lines))
 		}, strings.NewReader(strings.Repeat(strings.Repeat("x", 999)+"\n", 1200)+"\nlast"))
 		if err != nil || got != answers(1202) || requests < 4 {
-			t.Errorf("VerifyBatch() = %d bytes in %d requests, %v, want 1202 numbered lines in at least 4", len(got), requests, err)
+			t.Errorf("VerifyBatch() = %d bytes in %d requests, %v, want 1202 numbered lines in at least 4",
+				len(got), requests, err)
 		}
 	})
 }
@@ -65,13 +66,18 @@ func TestBatchInParts(t *testing.T) {
 // However a batch ends early, the caller gets the whole responses and then an error.
 func TestBatchAborted(t *testing.T) {
 	for name, end := range map[string]string{
-		"by the node":     `{"line":3,"error":{"type":"about:blank","title":"x","status":400,"code":"malformed"},"aborted":true}` + "\n",
+		"by the node": `{"line":3,"error":{"type":"about:blank","title":"x","status":400,"code":"malformed"},"aborted":true}` +
+			"\n",
 		"between lines":   "",
 		"within a line":   `{"line":3,"verd`,
 		"a line is lost":  `{"line":4,"verdict":{}}` + "\n",
 		"by another page": "<html>\n",
 	} {
-		got, err := verifyBatch(t, func(w http.ResponseWriter, _ int) { fmt.Fprint(w, answers(2)+end) }, strings.NewReader("a\nb\nc\n"))
+		got, err := verifyBatch(
+			t,
+			func(w http.ResponseWriter, _ int) { fmt.Fprint(w, answers(2)+end) },
+			strings.NewReader("a\nb\nc\n"),
+		)
 		_, explained := errors.AsType[*ProblemError](err)
 		if got != answers(2) || err == nil || explained != (name == "by the node") {
 			t.Errorf("%s: VerifyBatch() = %q, %v, want two responses and an error", name, got, err)

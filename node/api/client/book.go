@@ -75,13 +75,17 @@ type book struct {
 
 // A search is what one call needs, and what it has tried.
 type search struct {
-	to           target
-	start        time.Time
-	tried        []*address
-	probeTimeout time.Duration // Config.ProbeTimeout, or less if the deadline is near
-	answered     bool          // the call has a response, so it waits only briefly for addresses that were down
-	nodesNext    bool          // a mirror lacked data
-	onlyFresh    bool          // the call has a decision from an address that is not fresh, and another such address is no better
+	to    target
+	start time.Time
+	tried []*address
+	// Config.ProbeTimeout, or less if the deadline is near
+	probeTimeout time.Duration
+	// the call has a response, so it waits only briefly for addresses that were down
+	answered bool
+	// a mirror lacked data
+	nodesNext bool
+	// the call has a decision from an address that is not fresh, and another such address is no better
+	onlyFresh bool
 }
 
 // pick returns the best address that s has not tried. It returns nil and the cause, if there is one, when none is left.
@@ -93,7 +97,8 @@ func (b *book) pick(ctx context.Context, s *search) (*address, error) {
 		now := time.Now()
 		a := b.best(s, now)
 		switch {
-		case a == nil && !s.onlyFresh && b.expires.Before(now) && len(b.probes) > 0 && !b.fence.empty(): // a list may be on its way
+		case a == nil && !s.onlyFresh && b.expires.Before(now) && len(b.probes) > 0 && !b.fence.empty():
+			// a list may be on its way
 		case a == nil:
 			return nil, nil
 		case s.answered && a.health == down && now.Sub(entered) > 2*s.probeTimeout:

@@ -35,7 +35,11 @@ func exportedCalls() (names []string) {
 	for _, path := range trusttest.Must(filepath.Glob("*.go")) {
 		for _, d := range trusttest.Must(parser.ParseFile(token.NewFileSet(), path, nil, 0)).Decls {
 			f, ok := d.(*ast.FuncDecl)
-			if !ok || !f.Name.IsExported() || strings.HasSuffix(path, "_test.go") || f.Name.Name == "WhileBusy" || f.Name.Name == "WithSigner" {
+			if !ok ||
+				!f.Name.IsExported() ||
+				strings.HasSuffix(path, "_test.go") ||
+				f.Name.Name == "WhileBusy" ||
+				f.Name.Name == "WithSigner" {
 				continue
 			}
 			if params := f.Type.Params.List; len(params) > 0 && params[0].Names[0].Name == "ctx" {
@@ -55,14 +59,23 @@ func invoke(ctx context.Context, c *Client, name string) {
 		}
 	}
 	values := []any{
-		WithSigner(ctx, &api.Signer{}), c, "/text", trust.Province("330000"), api.Events{Number: 1}, verdict.Request{}, strings.NewReader("line\n"), io.Discard,
+		WithSigner(ctx, &api.Signer{}),
+		c,
+		"/text",
+		trust.Province("330000"),
+		api.Events{Number: 1},
+		verdict.Request{},
+		strings.NewReader("line\n"),
+		io.Discard,
 	}
 	var args []reflect.Value
 	for in := range f.Type().Ins() {
 		arg := reflect.Zero(in)
 		if in == reflect.TypeFor[any]() {
 			arg = reflect.ValueOf(struct{}{})
-		} else if i := slices.IndexFunc(values, func(v any) bool { return reflect.TypeOf(v).AssignableTo(in) }); i >= 0 {
+		} else if i := slices.IndexFunc(values, func(v any) bool {
+			return reflect.TypeOf(v).AssignableTo(in)
+		}); i >= 0 {
 			arg = reflect.ValueOf(values[i])
 		}
 		args = append(args, arg)

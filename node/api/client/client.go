@@ -104,7 +104,8 @@ func New(addresses string, cfg Config) (*Client, error) {
 		cfg.HTTP = &http.Client{Transport: NewTransport()}
 	}
 	c := &Client{http: *cfg.HTTP, signer: cfg.Signer}
-	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // it could lead to a stranger
+	// it could lead to a stranger
+	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	c.book = &book{
 		given:        given,
 		all:          given,
@@ -153,11 +154,17 @@ func (c *Client) VerifyAs(ctx context.Context, token string, in verdict.Request)
 
 // ShowPage verifies a credential and returns its fields and the page of this number, from 1, with as many following pages as the
 // node sends at once. Each call leaves the record of a disclosure. token names a requester in that record, and may be empty.
-func (c *Client) ShowPage(ctx context.Context, token string, in verdict.Request, number int) (*disclosure.Showing, error) {
+func (c *Client) ShowPage(
+	ctx context.Context,
+	token string,
+	in verdict.Request,
+	number int,
+) (*disclosure.Showing, error) {
 	r := verifyRequest("/v1/verify/pages/"+strconv.Itoa(number), token, in)
 	out, err := callVerify(ctx, c, r, in, func(s *disclosure.Showing) quality { return verdictQuality(s.Verdict) })
 	for i, page := range out.Pages {
-		if page.PDF == nil && page.PDFBytes > 0 && page.PDFBytes <= len(in.Credential) { // a node does not send a bare PDF back
+		// a node does not send a bare PDF back
+		if page.PDF == nil && page.PDFBytes > 0 && page.PDFBytes <= len(in.Credential) {
 			out.Pages[i].PDF = []byte(in.Credential[:page.PDFBytes])
 		}
 	}
@@ -168,13 +175,22 @@ func (c *Client) ShowPage(ctx context.Context, token string, in verdict.Request,
 // newest national list refuses with the code not-ready.
 func (c *Client) CheckReceipt(ctx context.Context, input string) (*receipt.Finding, error) {
 	in := verdict.Request{Credential: input}
-	return callVerify(ctx, c, verifyRequest("/v1/receipts/check", "", in), in, func(*receipt.Finding) quality { return quality{grade: decided} })
+	return callVerify(ctx, c, verifyRequest("/v1/receipts/check", "", in), in, func(*receipt.Finding) quality {
+		return quality{grade: decided}
+	})
 }
 
 // callVerify is callFor for a request that carries in.
-func callVerify[T any](ctx context.Context, c *Client, r request, in verdict.Request, qualityOf func(*T) quality) (*T, error) {
+func callVerify[T any](
+	ctx context.Context,
+	c *Client,
+	r request,
+	in verdict.Request,
+	qualityOf func(*T) quality,
+) (*T, error) {
 	if len(in.Credential) > api.MaxFile {
-		return new(T), trust.Refuse(trust.TooLarge, "the file has %d bytes, and a node takes at most %d", len(in.Credential), api.MaxFile)
+		return new(T), trust.Refuse(trust.TooLarge, "the file has %d bytes, and a node takes at most %d",
+			len(in.Credential), api.MaxFile)
 	}
 	out, err := callFor(ctx, c, r, qualityOf)
 	return &out, err
@@ -206,7 +222,10 @@ func verifyForm(in verdict.Request, kind string) (contentType string, _ *bytes.R
 	for name := range parameters {
 		_ = form.WriteField(name, parameters.Get(name))
 	}
-	file, _ := form.CreatePart(textproto.MIMEHeader{"Content-Disposition": {`form-data; name="credential"`}, "Content-Type": {kind}})
+	file, _ := form.CreatePart(textproto.MIMEHeader{
+		"Content-Disposition": {`form-data; name="credential"`},
+		"Content-Type":        {kind},
+	})
 	_, _ = io.WriteString(file, in.Credential)
 	_ = form.Close()
 	return form.FormDataContentType(), bytes.NewReader(body.Bytes())
@@ -221,14 +240,26 @@ func verifyTarget(in verdict.Request) target {
 
 // PushBatch pushes a status batch that the authority signed.
 func (c *Client) PushBatch(ctx context.Context, token string, signed []byte) (api.Receipt, error) {
-	r := request{path: "/v1/status-batches", token: token, contentType: api.BatchType, body: bytes.NewReader(signed), again: idempotent}
+	r := request{
+		path:        "/v1/status-batches",
+		token:       token,
+		contentType: api.BatchType,
+		body:        bytes.NewReader(signed),
+		again:       idempotent,
+	}
 	return call[api.Receipt](ctx, c, r)
 }
 
 // PushPublished is like PushBatch, but waits until another province confirms the batch. After a timeout the batch is still durable, and
 // the error is a *ProblemError with the code not-published and the receipt.
 func (c *Client) PushPublished(ctx context.Context, token string, signed []byte) (api.Receipt, error) {
-	r := request{path: "/v1/status-batches?wait=published", token: token, contentType: api.BatchType, body: bytes.NewReader(signed), again: idempotent}
+	r := request{
+		path:        "/v1/status-batches?wait=published",
+		token:       token,
+		contentType: api.BatchType,
+		body:        bytes.NewReader(signed),
+		again:       idempotent,
+	}
 	return call[api.Receipt](ctx, c, r)
 }
 
@@ -245,28 +276,54 @@ func (c *Client) PushEventsOnce(ctx context.Context, token, key string, in api.E
 	if key == "" {
 		return api.Receipt{}, errors.New("pushing events: the idempotency key is empty")
 	}
-	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches", token: token, key: key, json: in, again: idempotent})
+	return call[api.Receipt](ctx, c, request{
+		path:  "/v1/status-batches",
+		token: token,
+		key:   key,
+		json:  in,
+		again: idempotent,
+	})
 }
 
 // PushEventsPublished is PushEventsOnce, and waits as PushPublished does. key must not be empty.
 func (c *Client) PushEventsPublished(ctx context.Context, token, key string, in api.Events) (api.Receipt, error) {
-	return call[api.Receipt](ctx, c, request{path: "/v1/status-batches?wait=published", token: token, key: key, json: in, again: keyed(key)})
+	return call[api.Receipt](ctx, c, request{
+		path:  "/v1/status-batches?wait=published",
+		token: token,
+		key:   key,
+		json:  in,
+		again: keyed(key),
+	})
 }
 
 // ImportCRL imports a CRL (DER) of the authority's CA. Repeat the call until the response is complete.
 func (c *Client) ImportCRL(ctx context.Context, token string, der []byte) (api.CRLImport, error) {
-	r := request{path: "/v1/crls", token: token, contentType: api.CRLType, body: bytes.NewReader(der), again: idempotent}
+	r := request{
+		path:        "/v1/crls",
+		token:       token,
+		contentType: api.CRLType,
+		body:        bytes.NewReader(der),
+		again:       idempotent,
+	}
 	return call[api.CRLImport](ctx, c, r)
 }
 
 // PublishNational submits a national list.
 func (c *Client) PublishNational(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
-	return call[api.ListAccepted](ctx, c, request{path: "/v1/national-list", body: bytes.NewReader(envelope), again: idempotent})
+	return call[api.ListAccepted](ctx, c, request{
+		path:  "/v1/national-list",
+		body:  bytes.NewReader(envelope),
+		again: idempotent,
+	})
 }
 
 // PublishList submits a trust list. The node must belong to the list's province.
 func (c *Client) PublishList(ctx context.Context, envelope []byte) (api.ListAccepted, error) {
-	return call[api.ListAccepted](ctx, c, request{path: "/v1/trust-lists", body: bytes.NewReader(envelope), again: idempotent})
+	return call[api.ListAccepted](ctx, c, request{
+		path:  "/v1/trust-lists",
+		body:  bytes.NewReader(envelope),
+		again: idempotent,
+	})
 }
 
 // Node returns the state of the first node.
@@ -291,7 +348,12 @@ func (c *Client) Status(ctx context.Context, province trust.Province, handle str
 
 // LookupStatus looks up a credential by handle or, with an access token, by identifier.
 func (c *Client) LookupStatus(ctx context.Context, token string, in api.StatusRequest) (api.CredentialStatus, error) {
-	return callFor(ctx, c, request{path: "/v1/credentials/status", token: token, json: in, again: harmless}, statusQuality)
+	return callFor(ctx, c, request{
+		path:  "/v1/credentials/status",
+		token: token,
+		json:  in,
+		again: harmless,
+	}, statusQuality)
 }
 
 // Uses returns records of use from the credential's home province. It needs the token of the issuing authority or the holder platform.

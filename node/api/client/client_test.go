@@ -68,7 +68,11 @@ func TestClient(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if len(got) != 2 || got[0].Verdict.Result != verdict.Valid || got[1].Line != 2 || got[1].ID != "-1.5" || got[1].Error == nil {
+	if len(got) != 2 ||
+		got[0].Verdict.Result != verdict.Valid ||
+		got[1].Line != 2 ||
+		got[1].ID != "-1.5" ||
+		got[1].Error == nil {
 		t.Errorf("VerifyBatch = %+v, want a valid line and a malformed one", got)
 	}
 
@@ -80,7 +84,10 @@ func TestClient(t *testing.T) {
 	if v, err = c.Verify(ctx, verdict.Request{Credential: good}); err != nil || !v.Has(verdict.CredentialRevoked) {
 		t.Errorf("Verify(revoked) = %+v, %v, want the reason", v, err)
 	}
-	events := api.Events{Authority: operated.Code, Events: []api.Event{{Handle: fmt.Sprintf("%x", handle), Status: "suspended"}}}
+	events := api.Events{
+		Authority: operated.Code,
+		Events:    []api.Event{{Handle: fmt.Sprintf("%x", handle), Status: "suspended"}},
+	}
 	if receipt, err = c.PushEvents(ctx, tokens[1], events); err != nil || receipt.Authority != operated.Code {
 		t.Errorf("PushEvents = %+v, %v, want a receipt", receipt, err)
 	}
@@ -122,7 +129,11 @@ func TestClient(t *testing.T) {
 		t.Errorf("PublishList = %+v, %v, want number 2", accepted, err)
 	}
 	state, err := c.Node(ctx)
-	if err != nil || state.National == nil || state.National.Sequence != 2 || len(state.Provinces) != 1 || state.Provinces[0].List != 2 {
+	if err != nil ||
+		state.National == nil ||
+		state.National.Sequence != 2 ||
+		len(state.Provinces) != 1 ||
+		state.Provinces[0].List != 2 {
 		t.Errorf("Node = %+v, %v, want both new lists", state, err)
 	}
 	if ready, text, err := c.Ready(ctx); err != nil || !ready || !strings.Contains(text, "[+] leader ok") {
@@ -144,7 +155,11 @@ func refusals(t *testing.T, ctx context.Context, c *client.Client, tokens [2]str
 		status int
 		code   string
 	}{
-		{foreign, 403, "forbidden"}, {unknown, 401, "unauthorized"}, {missing, 404, "not-found"}, {broken, 400, "malformed"}, {route, 404, "not-found"},
+		{foreign, 403, "forbidden"},
+		{unknown, 401, "unauthorized"},
+		{missing, 404, "not-found"},
+		{broken, 400, "malformed"},
+		{route, 404, "not-found"},
 	} {
 		var p *client.ProblemError
 		if !errors.As(r.err, &p) || p.Status != r.status || p.Code != r.code {
@@ -229,7 +244,8 @@ func TestForeignServers(t *testing.T) {
 }
 
 func verdictWith(more string) string {
-	return `{"result":"valid","reasons":[],"checks":[],"evaluatedAt":"2026-01-01T00:00:00Z","validAt":"2026-01-01T00:00:00Z","evidence":{}` + more + `}`
+	return `{"result":"valid","reasons":[],"checks":[],"evaluatedAt":"2026-01-01T00:00:00Z","validAt":"2026-01-01T00:00:00Z","evidence":{}` +
+		more + `}`
 }
 
 // TestReadsAVerdict checks that the verdict corrupted by TestForeignServers parses when intact.
@@ -239,7 +255,9 @@ func TestReadsAVerdict(t *testing.T) {
 	}))
 	t.Cleanup(server.Close)
 	v, err := connect(t, server.URL).Verify(t.Context(), verdict.Request{Credential: "HT1:"})
-	if err != nil || v.Result != verdict.Valid || v.ValidAt != trust.TimeOf(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)) {
+	if err != nil ||
+		v.Result != verdict.Valid ||
+		v.ValidAt != trust.TimeOf(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)) {
 		t.Errorf("Verify = %+v, %v, want the verdict", v, err)
 	}
 }

@@ -28,7 +28,10 @@ func TestConfig(t *testing.T) {
 		return &api.Signer{Certificate: root.Certificate, Key: root.Key, Audience: p}
 	}
 	c := trusttest.Must(client.New(server.URL, client.Config{HTTP: server.Client(), Signer: signer("310000")}))
-	for want, ctx := range map[string]context.Context{"310000": t.Context(), "330000": client.WithSigner(t.Context(), signer("330000"))} {
+	for want, ctx := range map[string]context.Context{
+		"310000": t.Context(),
+		"330000": client.WithSigner(t.Context(), signer("330000")),
+	} {
 		if got, err := client.AuditCheckpoint(ctx, c, client.ByCertificate); err != nil || string(got) != want {
 			t.Errorf("the request is signed for %q, %v, want %s", got, err, want)
 		}

@@ -14,5 +14,10 @@ func (c *Client) CRLs(ctx context.Context) (api.CRLs, error) {
 
 // FetchCRLs has the province fetch all its CRLs now. It needs an operator's token. The fetches are over once CRLs shows no pending address.
 func (c *Client) FetchCRLs(ctx context.Context, token string) (api.CRLs, error) {
-	return call[api.CRLs](ctx, c, request{path: "/v1/crls/fetch", token: token, body: bytes.NewReader(nil), again: idempotent})
+	return call[api.CRLs](ctx, c, request{
+		path:  "/v1/crls/fetch",
+		token: token,
+		body:  bytes.NewReader(nil),
+		again: idempotent,
+	})
 }

@@ -21,5 +21,10 @@ func (c *Client) NationalDraft(ctx context.Context, digest trust.Digest) ([]byte
 // PostNationalDraft submits a partly signed national list to the first node, which passes it to no other. The node merges its
 // signatures with those that it has, and accepts the list if they are enough.
 func (c *Client) PostNationalDraft(ctx context.Context, envelope []byte) (api.NationalDrafts, error) {
-	return call[api.NationalDrafts](ctx, c, request{path: "/v1/national-drafts", body: bytes.NewReader(envelope), to: firstNode, again: idempotent})
+	return call[api.NationalDrafts](ctx, c, request{
+		path:  "/v1/national-drafts",
+		body:  bytes.NewReader(envelope),
+		to:    firstNode,
+		again: idempotent,
+	})
 }

@@ -55,7 +55,9 @@ func ExampleClient_PushEventsOnce() {
 	defer c.Close()
 	key := client.NewKey()
 	events := api.Events{Authority: n.authority, Events: []api.Event{{Handle: n.handle, Status: "revoked"}}}
-	receipt, err := client.WhileBusy(ctx, func() (api.Receipt, error) { return c.PushEventsOnce(ctx, n.token, key, events) })
+	receipt, err := client.WhileBusy(ctx, func() (api.Receipt, error) {
+		return c.PushEventsOnce(ctx, n.token, key, events)
+	})
 	if err != nil {
 		log.Fatal(err)
 	}

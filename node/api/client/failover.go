@@ -50,7 +50,9 @@ var (
 )
 
 // noEffect lists the problems with which an address says that it did nothing, and that another one may not have.
-var noEffect = []string{"no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable"}
+var noEffect = []string{
+	"no-leader", "busy", "not-ready", "stopping", "audit-unavailable", "subject-key-missing", "home-unreachable",
+}
 
 // An attempt sends a request to one address and reads the whole response.
 type attempt func(context.Context, *address) error
@@ -73,7 +75,12 @@ func (c *Client) do(ctx context.Context, r request, try attempt) error {
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
-	f := &failover{client: c, book: c.book, request: r, search: search{to: r.to, start: time.Now(), probeTimeout: c.book.probeTimeout}}
+	f := &failover{
+		client:  c,
+		book:    c.book,
+		request: r,
+		search:  search{to: r.to, start: time.Now(), probeTimeout: c.book.probeTimeout},
+	}
 	if r.token != "" && r.to == anywhere {
 		f.to = anyNode
 	}
@@ -168,7 +175,8 @@ func (f *failover) goesOn(a *address, unsent bool, err error) bool {
 
 // concernsAddress reports whether another address might not have this problem. A rate limit is the caller's to obey.
 func (f *failover) concernsAddress(p api.Problem) bool {
-	return (p.Status >= http.StatusInternalServerError && p.Receipt == nil) || p.Status == http.StatusMisdirectedRequest ||
+	return (p.Status >= http.StatusInternalServerError && p.Receipt == nil) ||
+		p.Status == http.StatusMisdirectedRequest ||
 		(p.Status == http.StatusForbidden && f.to == anywhere) // api.allow
 }
 

@@ -74,7 +74,8 @@ func TestSlowCallIsNotRepeated(t *testing.T) {
 		slow := newNode(t)
 		other := newNode(t)
 		slow.does(func(w http.ResponseWriter, r *http.Request) {
-			for before := slow.contacts(); slow.contacts() < before+2 && r.Context().Err() == nil; { // until the client has probed twice
+			// until the client has probed twice
+			for before := slow.contacts(); slow.contacts() < before+2 && r.Context().Err() == nil; {
 				<-time.After(hasty)
 			}
 			judges(verdict.Valid)(w, r)
@@ -121,7 +122,11 @@ func TestRefusalDoesNotEndTheWaitForASlowAddress(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		slow := newNode(t)
 		slow.with(func() { slow.delay = 900 * time.Millisecond })
-		verifies(t, open(t, Config{ProbeTimeout: 300 * time.Millisecond}, newMirror(t).does(refuses(503, "not-ready")), slow), verdict.Valid)
+		verifies(
+			t,
+			open(t, Config{ProbeTimeout: 300 * time.Millisecond}, newMirror(t).does(refuses(503, "not-ready")), slow),
+			verdict.Valid,
+		)
 	})
 }
 
@@ -173,7 +178,11 @@ func TestFreshnessComesWithTheVerdict(t *testing.T) {
 		verifies(t, running, verdict.Invalid)
 		verifies(t, running, verdict.Invalid)
 		if mirror.contacts() != 4 || node.contacts() != 3 {
-			t.Errorf("%d requests to the mirror and %d to the node, want 4 and 3: no probe, and no call to an address that is not fresh", mirror.contacts(), node.contacts())
+			t.Errorf(
+				"%d requests to the mirror and %d to the node, want 4 and 3: no probe, and no call to an address that is not fresh",
+				mirror.contacts(),
+				node.contacts(),
+			)
 		}
 		mirror.does(judges(verdict.Valid))
 		time.Sleep(time.Minute)
@@ -192,10 +201,23 @@ func TestBestResponseIfNoneIsFresh(t *testing.T) {
 	}{
 		"one knows of a revocation": {[]http.HandlerFunc{valid, invalid, valid}, verdict.Invalid},
 		"a fresh one lags":          {[]http.HandlerFunc{invalid, valid, judges(verdict.Valid)}, verdict.Invalid},
-		"the others cannot decide":  {[]http.HandlerFunc{valid, resets, judges(verdict.Indeterminate, verdict.SubjectKeyMissing)}, verdict.Valid},
+		"the others cannot decide": {
+			[]http.HandlerFunc{valid, resets, judges(verdict.Indeterminate, verdict.SubjectKeyMissing)},
+			verdict.Valid,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			verifies(t, open(t, Config{}, newNode(t).does(c.sites[0]), newNode(t).does(c.sites[1]), newNode(t).does(c.sites[2])), c.want)
+			verifies(
+				t,
+				open(
+					t,
+					Config{},
+					newNode(t).does(c.sites[0]),
+					newNode(t).does(c.sites[1]),
+					newNode(t).does(c.sites[2]),
+				),
+				c.want,
+			)
 		})
 	}
 }
@@ -214,7 +236,9 @@ func TestAddressThatIsKnownNotToBeFreshIsNotAskedNext(t *testing.T) {
 
 func TestCloseEndsTheProbes(t *testing.T) {
 	hole := newNode(t)
-	c := open(t, Config{Region: "330100"}, newSite(t, api.Responder{Region: "330100", Fresh: true}), hole.with(func() { hole.hung = true }))
+	c := open(t, Config{Region: "330100"}, newSite(t, api.Responder{Region: "330100", Fresh: true}), hole.with(func() {
+		hole.hung = true
+	}))
 	verifies(t, c, verdict.Valid)
 	running := func() int {
 		c.book.mu.Lock()
@@ -281,7 +305,8 @@ func TestLiveCodeIsSpentOnce(t *testing.T) {
 			_, err := client.VerifyAs(ctx, "token", verdict.Request{Credential: "code", Purpose: "p"})
 			cancel()
 			if second.called() != c.second || (err == nil) != (c.second == 1) {
-				t.Errorf("%s: VerifyAs() = %v with %d calls of the second node, want %d", name, err, second.called(), c.second)
+				t.Errorf("%s: VerifyAs() = %v with %d calls of the second node, want %d",
+					name, err, second.called(), c.second)
 			}
 		}
 	})
@@ -291,7 +316,12 @@ func TestLiveCodeIsSpentOnce(t *testing.T) {
 func TestRefusalDoesNotHideAnUnknownOutcome(t *testing.T) {
 	for status, code := range map[int]string{409: "wrong-number", 503: "busy", 401: "unauthorized"} {
 		second := newNode(t).does(refuses(status, code))
-		_, err := near(t, Config{}, newNode(t).does(resets), second).PushNumbered(t.Context(), "token", api.Events{Number: 1})
+		_, err := near(
+			t,
+			Config{},
+			newNode(t).does(resets),
+			second,
+		).PushNumbered(t.Context(), "token", api.Events{Number: 1})
 		if err == nil || errors.As(err, new(*ProblemError)) || second.called() != 1 {
 			t.Errorf("PushNumbered(a reset, then %s) = %v, want the reset", code, err)
 		}
@@ -319,12 +349,22 @@ func TestBatchFailsOver(t *testing.T) {
 	texts := []string{"a", "old", "b", "late", "fatal", "c"}
 	want := ""
 	for n, text := range texts {
-		want += fmt.Sprintf(`{"line":%d,"id":%q,"verdict":%s}`+"\n", n+1, text, bytes.TrimSpace(verdictJSON(verdict.Valid)))
+		want += fmt.Sprintf(
+			`{"line":%d,"id":%q,"verdict":%s}`+"\n",
+			n+1,
+			text,
+			bytes.TrimSpace(verdictJSON(verdict.Valid)),
+		)
 	}
-	stream := trusttest.Must(near(t, Config{}, batchSite(true), good).VerifyBatch(t.Context(), verdict.Request{}, strings.NewReader(strings.Join(texts, "\n")+"\n")))
+	stream := trusttest.Must(near(t, Config{}, batchSite(true), good).VerifyBatch(
+		t.Context(),
+		verdict.Request{},
+		strings.NewReader(strings.Join(texts, "\n")+"\n"),
+	))
 	defer stream.Close()
 	got, err := io.ReadAll(stream)
 	if err != nil || string(got) != want || !slices.Equal(good.calls, []string{"old\nlate\nfatal\nc\n"}) {
-		t.Errorf("VerifyBatch() = %s, %v after sending on %q, want six valid lines and only the open ones sent on", got, err, good.calls)
+		t.Errorf("VerifyBatch() = %s, %v after sending on %q, want six valid lines and only the open ones sent on",
+			got, err, good.calls)
 	}
 }

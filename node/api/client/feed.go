@@ -20,5 +20,11 @@ type Feed struct {
 // Page returns the next page. If there is no change yet, the node waits for up to wait, which is at most api.MaxFeedWait.
 func (f Feed) Page(ctx context.Context, after string, wait time.Duration) (api.Page, error) {
 	path := fmt.Sprintf("/v1/feed/%s?after=%s&wait=%d", f.Province, url.QueryEscape(after), wait/time.Second)
-	return call[api.Page](ctx, f.Client, request{path: path, token: f.Token, timeout: wait + defaultTimeout, wait: wait, again: harmless})
+	return call[api.Page](ctx, f.Client, request{
+		path:    path,
+		token:   f.Token,
+		timeout: wait + defaultTimeout,
+		wait:    wait,
+		again:   harmless,
+	})
 }

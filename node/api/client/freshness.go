@@ -27,7 +27,12 @@ func AtIndex(index uint64) Freshness {
 }
 
 // StatusAt is Status at the consistency f. If the node cannot reach it in time, the error is a *ProblemError with status 503.
-func (c *Client) StatusAt(ctx context.Context, province trust.Province, handle string, f Freshness) (api.CredentialStatus, error) {
+func (c *Client) StatusAt(
+	ctx context.Context,
+	province trust.Province,
+	handle string,
+	f Freshness,
+) (api.CredentialStatus, error) {
 	query := url.Values{"province": {string(province)}, "handle": {handle}}
 	maps.Copy(query, f.query)
 	r := request{path: "/v1/credentials/status?" + query.Encode(), again: harmless}

@@ -17,11 +17,22 @@ func (c *Client) Profile(ctx context.Context, token string) (api.AuthorityProfil
 // A *ProblemError with the code conflict means that the heartbeat does not fit the log. Read the Profile again. If it still has an interval,
 // compare the whole source with the log, and send the next heartbeat with that profile's generation.
 func (c *Client) PushHeartbeat(ctx context.Context, token string, s api.IssuerHeartbeat) (api.AuthorityProfile, error) {
-	return call[api.AuthorityProfile](ctx, c, request{path: "/v1/issuer-heartbeats", token: token, json: s, again: idempotent})
+	return call[api.AuthorityProfile](ctx, c, request{
+		path:  "/v1/issuer-heartbeats",
+		token: token,
+		json:  s,
+		again: idempotent,
+	})
 }
 
 // PushSignedHeartbeat is PushHeartbeat for an authority that signs for itself. envelope is the result of [api.IssuerHeartbeat]'s method Sign.
 func (c *Client) PushSignedHeartbeat(ctx context.Context, token string, envelope []byte) (api.AuthorityProfile, error) {
-	r := request{path: "/v1/issuer-heartbeats", token: token, contentType: api.EnvelopeType, body: bytes.NewReader(envelope), again: idempotent}
+	r := request{
+		path:        "/v1/issuer-heartbeats",
+		token:       token,
+		contentType: api.EnvelopeType,
+		body:        bytes.NewReader(envelope),
+		again:       idempotent,
+	}
 	return call[api.AuthorityProfile](ctx, c, r)
 }

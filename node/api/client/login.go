@@ -94,6 +94,10 @@ func ConsoleCode(ctx context.Context, c *Client) (string, error) {
 	if err := authorize(c, a, req, request{path: "/v1/session", token: ByCertificate}); err != nil {
 		return "", err
 	}
-	lines := []string{req.Header.Get(api.DigestHeader), req.Header.Get(api.InputHeader), req.Header.Get(api.SignatureHeader)}
+	lines := []string{
+		req.Header.Get(api.DigestHeader),
+		req.Header.Get(api.InputHeader),
+		req.Header.Get(api.SignatureHeader),
+	}
 	return "hl_" + base64.StdEncoding.EncodeToString([]byte(strings.Join(lines, "\n"))), nil
 }

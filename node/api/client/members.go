@@ -18,7 +18,12 @@ func (c *Client) Members(ctx context.Context, token string) ([]api.ClusterNode, 
 // NewJoinToken creates a token with which one node may join. It needs an operator's token.
 func (c *Client) NewJoinToken(ctx context.Context, token string, lifetime time.Duration) (api.JoinToken, error) {
 	in := api.TokenRequest{Seconds: int64(lifetime / time.Second)}
-	return call[api.JoinToken](ctx, c, request{path: "/v1/cluster/join-tokens", token: token, json: in, again: ifUnsent})
+	return call[api.JoinToken](ctx, c, request{
+		path:  "/v1/cluster/join-tokens",
+		token: token,
+		json:  in,
+		again: ifUnsent,
+	})
 }
 
 // Join adds a node and returns all members. It needs a join token.
@@ -50,7 +55,12 @@ func (c *Client) Loss(ctx context.Context, token string) (registry.Loss, error) 
 
 // AcknowledgeLoss records that the token's owner has read the report of the recovery that ended at finished, and returns the report.
 func (c *Client) AcknowledgeLoss(ctx context.Context, token string, finished trust.Time) (registry.Loss, error) {
-	return call[registry.Loss](ctx, c, request{path: "/v1/cluster/loss", token: token, json: api.LossAcknowledgement{Finished: finished}, to: firstNode})
+	return call[registry.Loss](ctx, c, request{
+		path:  "/v1/cluster/loss",
+		token: token,
+		json:  api.LossAcknowledgement{Finished: finished},
+		to:    firstNode,
+	})
 }
 
 // Records describes the node's records of use. It needs an operator's token.

@@ -15,7 +15,13 @@ type Objections struct {
 
 // File files an objection. The idempotency key makes a retry safe; see NewKey.
 func (o Objections) File(ctx context.Context, key string, claim api.Complaint) (api.Objection, error) {
-	return call[api.Objection](ctx, o.Client, request{path: "/v1/objections", token: o.Token, key: key, json: claim, again: keyed(key)})
+	return call[api.Objection](ctx, o.Client, request{
+		path:  "/v1/objections",
+		token: o.Token,
+		key:   key,
+		json:  claim,
+		again: keyed(key),
+	})
 }
 
 // List returns a page. before is empty, or Next of the previous page.
@@ -26,7 +32,11 @@ func (o Objections) List(ctx context.Context, before string) (api.ObjectionPage,
 
 // Find returns one objection.
 func (o Objections) Find(ctx context.Context, id string) (api.Objection, error) {
-	return call[api.Objection](ctx, o.Client, request{path: "/v1/objections/" + url.PathEscape(id), token: o.Token, again: harmless})
+	return call[api.Objection](ctx, o.Client, request{
+		path:  "/v1/objections/" + url.PathEscape(id),
+		token: o.Token,
+		again: harmless,
+	})
 }
 
 // Decide stores a step of the issuing authority. The call is idempotent.

@@ -27,11 +27,14 @@ func TestProgramsOfThePage(t *testing.T) {
 	// The requirements spare a download. The replacements are left out, because they do not reach an importer: it has those of the page.
 	const library = "github.com/hutong-project/hutong"
 	mod := regexp.MustCompile(`(?m)^(module|replace|tool) .*`).ReplaceAllString(read("go.mod"), "")
-	for _, r := range regexp.MustCompile(`-replace (\S+)=\.\./hutong(/\S+)`).FindAllStringSubmatch(read("docs/integrate/clients.md"), -1) {
+	for _, r := range regexp.MustCompile(
+		`-replace (\S+)=\.\./hutong(/\S+)`,
+	).FindAllStringSubmatch(read("docs/integrate/clients.md"), -1) {
 		mod += "\nreplace " + r[1] + " => " + strconv.Quote(root+r[2])
 	}
 	files := map[string]string{
-		"go.mod":          "module example.com/counter\n" + mod + "\nrequire " + library + " v0.0.0\nreplace " + library + " => " + strconv.Quote(root) + "\n",
+		"go.mod": "module example.com/counter\n" + mod + "\nrequire " + library + " v0.0.0\nreplace " +
+			library + " => " + strconv.Quote(root) + "\n",
 		"go.sum":          read("go.sum"),
 		"online/main.go":  programs[0][1],
 		"offline/main.go": programs[1][1],

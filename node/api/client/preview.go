@@ -8,5 +8,10 @@ import (
 
 // Preview returns what each event would do. It changes nothing.
 func (c *Client) Preview(ctx context.Context, token string, in api.Events) ([]api.EventPreview, error) {
-	return call[[]api.EventPreview](ctx, c, request{path: "/v1/status-previews", token: token, json: in, again: harmless})
+	return call[[]api.EventPreview](ctx, c, request{
+		path:  "/v1/status-previews",
+		token: token,
+		json:  in,
+		again: harmless,
+	})
 }

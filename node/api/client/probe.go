@@ -17,7 +17,9 @@ import (
 func (c *Client) fetchList(ctx context.Context, a *address) (api.AddressList, time.Duration, error) {
 	start := time.Now()
 	var setUp atomic.Int64
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { setUp.Store(int64(time.Since(start))) }})
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn: func(httptrace.GotConnInfo) { setUp.Store(int64(time.Since(start))) },
+	})
 	list, err := callAt[api.AddressList](ctx, c, a, request{path: "/v1/addresses", limit: api.AddressListBytes})
 	return list, max(time.Since(start)-time.Duration(setUp.Load()), 1), err
 }
@@ -62,7 +64,8 @@ func (b *book) record(a *address, list api.AddressList, trip time.Duration, err 
 		b.learn(a, list, time.Now())
 	case status == http.StatusTooManyRequests && a.self != nil && a.health != down:
 		b.set(a, a.health, nil)
-	case status == http.StatusTooManyRequests || status == http.StatusNotFound: // 404: a gateway passes only some routes
+	case status == http.StatusTooManyRequests || status == http.StatusNotFound:
+		// 404: a gateway passes only some routes
 		b.set(a, stale, fmt.Errorf("asking whether %s is a node: %w", a.base, err))
 	default:
 		b.set(a, down, err)

@@ -44,7 +44,14 @@ func (b *book) weigh(a *address, q quality) error {
 }
 
 // lackCodes are the reasons that describe the data of the address that judged, and not the credential.
-var lackCodes = []verdict.Code{"stale-data", "stale-accepted", "data-past-grace", "trust-list-unavailable", "verifier-not-ready", "clock-in-doubt"}
+var lackCodes = []verdict.Code{
+	"stale-data",
+	"stale-accepted",
+	"data-past-grace",
+	"trust-list-unavailable",
+	"verifier-not-ready",
+	"clock-in-doubt",
+}
 
 func verdictQuality(v *verdict.Verdict) quality {
 	switch {

@@ -24,7 +24,11 @@ func (c *Client) HolderCode(ctx context.Context, token string, in api.HolderCode
 
 // Consents returns a page of undecided requests. after is empty, or Next of the previous page.
 func (c *Client) Consents(ctx context.Context, token, after string) (api.Consents, error) {
-	return call[api.Consents](ctx, c, request{path: "/v1/consents?after=" + url.QueryEscape(after), token: token, again: harmless})
+	return call[api.Consents](ctx, c, request{
+		path:  "/v1/consents?after=" + url.QueryEscape(after),
+		token: token,
+		again: harmless,
+	})
 }
 
 // DecideConsent stores the holder's decision about a request. The call is idempotent.

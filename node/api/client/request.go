@@ -180,15 +180,23 @@ func openOnce(ctx context.Context, c *Client, a *address, r request) (io.ReadClo
 	var p api.Problem
 	if err := strictjson.UnmarshalResponse(body, &p); err != nil {
 		if resp.StatusCode >= http.StatusBadGateway && resp.StatusCode <= http.StatusGatewayTimeout {
-			return nil, fmt.Errorf("calling %s: a proxy responds, but cannot reach the node: status %d", a.base, resp.StatusCode)
+			return nil, fmt.Errorf("calling %s: a proxy responds, but cannot reach the node: status %d",
+				a.base, resp.StatusCode)
 		}
 		if resp.StatusCode == http.StatusRequestTimeout {
 			return nil, statusError{fmt.Errorf("calling %s: %w", a.base, api.ErrStalled), resp.StatusCode}
 		}
-		if resp.StatusCode == http.StatusBadRequest && a.scheme == "http" && bytes.Contains(body, []byte("HTTPS")) { // Go and nginx
-			return nil, statusError{fmt.Errorf("calling %s: %w: it speaks HTTPS; write https:// in its address", a.base, ErrResponse), resp.StatusCode}
+		// Go and nginx
+		if resp.StatusCode == http.StatusBadRequest && a.scheme == "http" && bytes.Contains(body, []byte("HTTPS")) {
+			return nil, statusError{
+				fmt.Errorf("calling %s: %w: it speaks HTTPS; write https:// in its address", a.base, ErrResponse),
+				resp.StatusCode,
+			}
 		}
-		return nil, statusError{fmt.Errorf("calling %s: %w: status %s", a.base, ErrResponse, resp.Status), resp.StatusCode}
+		return nil, statusError{
+			fmt.Errorf("calling %s: %w: status %s", a.base, ErrResponse, resp.Status),
+			resp.StatusCode,
+		}
 	}
 	return nil, &ProblemError{p}
 }

@@ -10,7 +10,11 @@ import (
 // PublishSettings submits signed province settings. On success they are durable and in force at the node that answered; the result says
 // whether they are replicated. Repeating the document in force succeeds. Any other without a higher number is refused.
 func (c *Client) PublishSettings(ctx context.Context, envelope []byte) (api.SettingsState, error) {
-	return call[api.SettingsState](ctx, c, request{path: "/v1/settings", body: bytes.NewReader(envelope), again: idempotent})
+	return call[api.SettingsState](ctx, c, request{
+		path:  "/v1/settings",
+		body:  bytes.NewReader(envelope),
+		again: idempotent,
+	})
 }
 
 // RemoveAccess removes the access entries with a name or a digest, with the guarantees of PublishSettings. It needs an operator's token.

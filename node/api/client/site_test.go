@@ -142,7 +142,13 @@ func refuses(status int, code string) http.HandlerFunc {
 }
 
 func verdictJSON(result verdict.Result, findings ...verdict.Finding) []byte {
-	v := verdict.Verdict{Result: result, Reasons: []verdict.Reason{}, Checks: []verdict.Check{}, EvaluatedAt: 1, ValidAt: 1}
+	v := verdict.Verdict{
+		Result:      result,
+		Reasons:     []verdict.Reason{},
+		Checks:      []verdict.Check{},
+		EvaluatedAt: 1,
+		ValidAt:     1,
+	}
 	for _, f := range findings {
 		v.Reasons = append(v.Reasons, f.Reason())
 	}

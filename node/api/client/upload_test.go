@@ -45,7 +45,8 @@ func TestMovingUploadIsNotAbandoned(t *testing.T) {
 				first.with(func() { first.delay = 3 * time.Second })
 				v, err := client.Verify(t.Context(), fileOf(api.MaxFile))
 				if err != nil || v.Result != verdict.Valid || second.called() > 0 {
-					t.Errorf("Verify() = %s, %v with %d calls of the second node, want valid from the first", v.Result, err, second.called())
+					t.Errorf("Verify() = %s, %v with %d calls of the second node, want valid from the first",
+						v.Result, err, second.called())
 				}
 				time.Sleep(time.Minute) // the last probe ends
 			})

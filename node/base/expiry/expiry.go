@@ -121,9 +121,15 @@ func firstAnchor(l *list.Indexed, now trust.Time) *Deadline {
 	onDuty := func(a *list.Anchored) bool { return a.Status == list.Granted && a.MayIssueSomething() }
 	a := list.First(l.Flagged(signers).Ending(now-reportExpiredFor, math.MaxInt64), func(a *list.Anchored) bool {
 		succeeds := func(next *list.Anchored) bool { // a copy maker does not succeed an issuer
-			return onDuty(next) && next.Authority == a.Authority && next.HasRole(list.RoleCopyMaker) == a.HasRole(list.RoleCopyMaker)
+			return onDuty(next) &&
+				next.Authority == a.Authority &&
+				next.HasRole(list.RoleCopyMaker) == a.HasRole(list.RoleCopyMaker)
 		}
-		return onDuty(a) && list.First(l.Select(list.ByAuthority(a.Authority)).Flagged(signers).Ending(a.End()+1, math.MaxInt64), succeeds) == nil
+		return onDuty(a) &&
+			list.First(
+				l.Select(list.ByAuthority(a.Authority)).Flagged(signers).Ending(a.End()+1, math.MaxInt64),
+				succeeds,
+			) == nil
 	})
 	if a == nil {
 		return nil

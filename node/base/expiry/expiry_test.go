@@ -41,13 +41,24 @@ func TestWatch(t *testing.T) {
 		day := trust.Time(24 * 60 * 60)
 		var d atomic.Pointer[Deadline]
 		renew := func() {
-			d.Store(&Deadline{Kind: TrustList, Province: "310000", Name: "trust list 1", From: now(), Until: now() + 36*day})
+			d.Store(&Deadline{
+				Kind:     TrustList,
+				Province: "310000",
+				Name:     "trust list 1",
+				From:     now(),
+				Until:    now() + 36*day,
+			})
 		}
 		renew()
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() {
-			ended <- Watch(ctx, func() []Deadline { return []Deadline{*d.Load()} }, now, slog.New(slog.NewTextHandler(&log, nil)))
+			ended <- Watch(
+				ctx,
+				func() []Deadline { return []Deadline{*d.Load()} },
+				now,
+				slog.New(slog.NewTextHandler(&log, nil)),
+			)
 		}()
 		for _, step := range []struct {
 			days int

@@ -34,7 +34,8 @@ func Watch(ctx context.Context, deadlines func() []Deadline, now func() trust.Ti
 				delete(logged, key)
 			case !known || time.Since(last) >= repeat:
 				logged[key] = time.Now()
-				log.Warn("an item needs renewal", "what", string(d.Kind), "until", d.Until.String(), "detail", d.Text(now()))
+				log.Warn("an item needs renewal",
+					"what", string(d.Kind), "until", d.Until.String(), "detail", d.Text(now()))
 			}
 		}
 	}

@@ -84,7 +84,11 @@ func parse(name, text string) (entries []Entry, faults []error) {
 		if _, _, ok := e.formats(); ok {
 			entries = append(entries, e)
 		} else {
-			faults = append(faults, fmt.Errorf("%s: want a line that starts with en, then one that starts with zh and has the same verbs", e.Place))
+			faults = append(
+				faults,
+				fmt.Errorf("%s: want a line that starts with en, then one that starts with zh and has the same verbs",
+					e.Place),
+			)
 		}
 	}
 	return entries, faults

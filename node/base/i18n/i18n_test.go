@@ -66,7 +66,10 @@ func TestNestedErrors(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"opening the keys: opening key file k.pem: permission denied", "打开密钥：打开密钥文件 k.pem：权限不足"},
 		{"trust list 3 of 310000 (ab12)", "310000 的信任清单 3（ab12）"},
-		{"2 of 3 voters (a b) disagree with c, at or before entry 9", "2/3 个投票节点（a b）与 c 不一致，分歧始于条目 9 或更早"},
+		{
+			"2 of 3 voters (a b) disagree with c, at or before entry 9",
+			"2/3 个投票节点（a b）与 c 不一致，分歧始于条目 9 或更早",
+		},
 	} {
 		if got := ZH.Message(c.text); got != c.want {
 			t.Errorf("Message(%q) = %q, want %q", c.text, got, c.want)
@@ -75,7 +78,10 @@ func TestNestedErrors(t *testing.T) {
 }
 
 func TestMalformedEntries(t *testing.T) {
-	for _, text := range []string{"en a", "zh 甲", "en a\nzh ", "en a %d\nzh 甲", "en a\nzh %s", "en %s a %d\nzh %d 甲 %s", "en a %s\nzh %[2]s", "en a %w\nzh 甲 %s"} {
+	for _, text := range []string{
+		"en a", "zh 甲", "en a\nzh ", "en a %d\nzh 甲", "en a\nzh %s", "en %s a %d\nzh %d 甲 %s",
+		"en a %s\nzh %[2]s", "en a %w\nzh 甲 %s",
+	} {
 		if entries, faults := parse("f", text); len(entries) > 0 || len(faults) == 0 {
 			t.Errorf("parse(%q) = %v, %v, want only faults", text, entries, faults)
 		}
@@ -115,10 +121,16 @@ func TestCatalogue(t *testing.T) {
 func TestLog(t *testing.T) {
 	for language, zh := range map[Language]string{EN: "", ZH: " zh=节点停止：磁盘缓慢"} {
 		var out strings.Builder
-		r := slog.NewRecord(time.Date(2027, 2, 6, 3, 0, 0, 0, time.FixedZone("", 8*3600)), slog.LevelError, "the node stops", 0)
+		r := slog.NewRecord(
+			time.Date(2027, 2, 6, 3, 0, 0, 0, time.FixedZone("", 8*3600)),
+			slog.LevelError,
+			"the node stops",
+			0,
+		)
 		r.Add("error", errors.New("the disk is slow"))
 		err := slog.New(language.Log(slog.NewTextHandler(&out, nil))).With("node", "a").Handler().Handle(t.Context(), r)
-		want := `time=2027-02-06T03:00:00.000+08:00 level=ERROR msg="the node stops" node=a` + zh + ` error="the disk is slow" utc=2027-02-05T19:00:00.000Z` + "\n"
+		want := `time=2027-02-06T03:00:00.000+08:00 level=ERROR msg="the node stops" node=a` + zh +
+			` error="the disk is slow" utc=2027-02-05T19:00:00.000Z` + "\n"
 		if err != nil || out.String() != want {
 			t.Errorf("%s: logged %q, %v, want %q", language, &out, err, want)
 		}

@@ -100,7 +100,8 @@ func newIndex(entries []Entry) *index {
 		case e.EN == e.ZH:
 		case len(p.en.verbs) == 0:
 			x.fixed[p.longest] = p.zh.literals[0]
-		case p.longest != "" && (p.letters > 0 || slices.ContainsFunc(p.zh.verbs, verb.isMessage)): // punctuation around data says nothing
+		case p.longest != "" && (p.letters > 0 || slices.ContainsFunc(p.zh.verbs, verb.isMessage)):
+			// punctuation around data says nothing
 			x.patterns = append(x.patterns, p)
 		}
 	}
@@ -253,7 +254,8 @@ func (f format) fits(n int, arg string) bool {
 func (f format) isClause(n int) bool {
 	before := strings.TrimSpace(f.literals[n])
 	after := strings.TrimSpace(f.literals[n+1])
-	return (before == "" || strings.ContainsAny(before[len(before)-1:], ":;,(]")) && (after == "" || strings.ContainsAny(after[:1], ":;,.()"))
+	return (before == "" || strings.ContainsAny(before[len(before)-1:], ":;,(]")) &&
+		(after == "" || strings.ContainsAny(after[:1], ":;,.()"))
 }
 
 // isObject reports whether verb n stands between the first word and a colon, like the file in "open %s: %w".

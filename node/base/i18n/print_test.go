@@ -11,8 +11,21 @@ import (
 )
 
 func TestFormatIsTranslatedLineByLine(t *testing.T) {
-	chinese := map[string]string{"line %d of %.3q": "%[2]q 的第 %[1]d 行", "%d%% of %v": "%[2]w 的 %[1]d%%", "done": "完成", "malformed %d": "格式错误"}
-	got := fmt.Sprintf(chineseFormat(chinese, "%-3s|\n  line %d of %.3q\n\n%d%% of %v\ndone\nmalformed %d"), "a", 7, "bcdef", 50, []int{1}, 8)
+	chinese := map[string]string{
+		"line %d of %.3q": "%[2]q 的第 %[1]d 行",
+		"%d%% of %v":      "%[2]w 的 %[1]d%%",
+		"done":            "完成",
+		"malformed %d":    "格式错误",
+	}
+	got := fmt.Sprintf(
+		chineseFormat(chinese, "%-3s|\n  line %d of %.3q\n\n%d%% of %v\ndone\nmalformed %d"),
+		"a",
+		7,
+		"bcdef",
+		50,
+		[]int{1},
+		8,
+	)
 	if want := "a  |\n  \"bcd\" 的第 7 行\n\n[1] 的 50%\n完成\nmalformed 8"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -24,8 +37,13 @@ func TestOnlyTextsAndErrorsAreTranslated(t *testing.T) {
 		EN: "no leader 2026-01-01T00:00:00Z | wrote no leader | permission denied | permission denied\n",
 	} {
 		var out strings.Builder
-		language.To(&out).Printf("%s | %s | %v | %s\n",
-			"no leader 2026-01-01T00:00:00Z", phrase.New("wrote %s", "no leader"), fs.ErrPermission, phrase.Message("permission denied"))
+		language.To(&out).Printf(
+			"%s | %s | %v | %s\n",
+			"no leader 2026-01-01T00:00:00Z",
+			phrase.New("wrote %s", "no leader"),
+			fs.ErrPermission,
+			phrase.Message("permission denied"),
+		)
 		if out.String() != want {
 			t.Errorf("%s: printed %q, want %q", language, &out, want)
 		}
@@ -37,14 +55,20 @@ func TestNamesStayUnchanged(t *testing.T) {
 	entries, _ := Entries()
 	for _, e := range entries {
 		name := e.EN
-		if len(name) > 40 || strings.ContainsAny(name, `%:;"`) || name == "file does not exist" || name == "is a directory" {
+		if len(name) > 40 ||
+			strings.ContainsAny(name, `%:;"`) ||
+			name == "file does not exist" ||
+			name == "is a directory" {
 			continue
 		}
 		missing := &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 		for _, c := range []struct{ got, want string }{
 			{ZH.Sprintf("wrote %s", name), "已写入 " + name},
 			{ZH.Explain(missing), "打开 " + name + "：文件不存在"},
-			{ZH.Explain(fmt.Errorf("reading %s: %w", name, missing)), "读取 " + name + "：打开 " + name + "：文件不存在"},
+			{
+				ZH.Explain(fmt.Errorf("reading %s: %w", name, missing)),
+				"读取 " + name + "：打开 " + name + "：文件不存在",
+			},
 			{ZH.Explain(fmt.Errorf("%s: %w", name, errors.New("is a directory")), name), name + "：是目录"},
 		} {
 			if c.got != c.want {

@@ -118,7 +118,9 @@ func (s *seen) allow(about string, now time.Time) (emit bool, omitted int) {
 		if len(s.warnings) >= maxKept {
 			clear(s.warnings)
 		}
-		w = &warning{pauses: backoff.ExponentialBackOff{InitialInterval: minPause, MaxInterval: maxPause, Multiplier: 2}}
+		w = &warning{
+			pauses: backoff.ExponentialBackOff{InitialInterval: minPause, MaxInterval: maxPause, Multiplier: 2},
+		}
 		s.warnings[about] = w
 	case now.Sub(w.from) < w.pause && !now.Before(w.from):
 		w.omitted++

@@ -24,7 +24,17 @@ func TestHandler(t *testing.T) {
 	}
 	// An hour in which a node is down: two warnings a second about it, each with its own error and pause.
 	for i := range 7200 {
-		log(slog.LevelWarn, time.Duration(i)*time.Second/2, "no answer", "peer", "310000-2", "backoff", time.Duration(i), "error", fmt.Errorf("port %d", i))
+		log(
+			slog.LevelWarn,
+			time.Duration(i)*time.Second/2,
+			"no answer",
+			"peer",
+			"310000-2",
+			"backoff",
+			time.Duration(i),
+			"error",
+			fmt.Errorf("port %d", i),
+		)
 	}
 	lines := strings.Count(out.String(), "\n")
 	if lines < 2 || lines > 8 || !strings.Contains(out.String(), "omitted=119") {

@@ -55,7 +55,11 @@ func Verify(dir fs.FS, key *sm2sig.PublicKey) (names []string, err error) {
 	}
 	for _, e := range entries {
 		if !e.Type().IsRegular() { // before any is opened, because a pipe would block
-			return nil, trust.Refuse(trust.Malformed, "%q is not a plain file; keep the release in a directory of its own", e.Name())
+			return nil, trust.Refuse(
+				trust.Malformed,
+				"%q is not a plain file; keep the release in a directory of its own",
+				e.Name(),
+			)
 		}
 		if e.Name() != sumsFile && e.Name() != signatureFile {
 			names = append(names, e.Name())
@@ -109,7 +113,10 @@ func signedSums(dir fs.FS, key *sm2sig.PublicKey) (map[string]string, error) {
 		return nil, err
 	}
 	if !key.Verify(sums, signature) {
-		return nil, trust.Refuse(trust.BadSignature, "this key did not sign these checksums; install nothing from the directory")
+		return nil, trust.Refuse(
+			trust.BadSignature,
+			"this key did not sign these checksums; install nothing from the directory",
+		)
 	}
 	return parseSums(string(sums))
 }
@@ -120,7 +127,8 @@ func parseSums(text string) (map[string]string, error) {
 	for line := range strings.Lines(text) {
 		m := sumLine.FindStringSubmatch(line)
 		if m == nil || sums[m[2]] != "" {
-			return nil, trust.Refuse(trust.Malformed, "line %d of the checksums is malformed or repeats a name", len(sums)+1)
+			return nil, trust.Refuse(trust.Malformed, "line %d of the checksums is malformed or repeats a name",
+				len(sums)+1)
 		}
 		sums[m[2]] = m[1]
 	}

@@ -29,7 +29,11 @@ func signed(t *testing.T, sums string) (fstest.MapFS, *sm2sig.PublicKey) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fstest.MapFS{sumsFile: {Data: []byte(sums)}, signatureFile: {Data: signature}, "a.deb": {Data: []byte("abc")}}, key.Public()
+	return fstest.MapFS{
+		sumsFile:      {Data: []byte(sums)},
+		signatureFile: {Data: signature},
+		"a.deb":       {Data: []byte("abc")},
+	}, key.Public()
 }
 
 func TestEveryChangedByteIsRefused(t *testing.T) {

@@ -26,8 +26,16 @@ const maxUncatalogued = 256
 
 // kindsInEnglish translates national.Nationwide.
 var kindsInEnglish = [len(national.Nationwide)]string{
-	"Birth certificate", "Household register", "Identity card", "Social security card", "Diploma or degree",
-	"Vocational qualification", "Driving licence", "Marriage or divorce certificate", "Property title", "Property registration certificate",
+	"Birth certificate",
+	"Household register",
+	"Identity card",
+	"Social security card",
+	"Diploma or degree",
+	"Vocational qualification",
+	"Driving licence",
+	"Marriage or divorce certificate",
+	"Property title",
+	"Property registration certificate",
 }
 
 // Feature serves GET /v1/credential-types, at a node or a mirror.
@@ -152,7 +160,12 @@ func survey(v *registry.View, issued map[trust.Province][]string) api.Credential
 			continue
 		}
 		types, known := issued[p.Code]
-		out.Members = append(out.Members, api.TypeMember{Code: p.Code, NameZH: p.NameZH, NameEN: p.NameEN, Known: known})
+		out.Members = append(out.Members, api.TypeMember{
+			Code:   p.Code,
+			NameZH: p.NameZH,
+			NameEN: p.NameEN,
+			Known:  known,
+		})
 		unknown := 0
 		for _, code := range types {
 			if _, listed := v.Types().Find(code); !listed {

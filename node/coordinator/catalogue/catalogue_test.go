@@ -27,7 +27,9 @@ func TestRoute(t *testing.T) {
 		return got, sent.Header().Get("ETag")
 	}
 	before, tag := get("")
-	if len(before.Nationwide) != 10 || len(before.Uncatalogued) == 0 || !slices.Contains(before.Uncatalogued[0].IssuedIn, "310000") {
+	if len(before.Nationwide) != 10 ||
+		len(before.Uncatalogued) == 0 ||
+		!slices.Contains(before.Uncatalogued[0].IssuedIn, "310000") {
 		t.Fatalf("response = %+v, want the ten kinds and the types of 310000", before)
 	}
 	if names, _ := get("?issuers=false"); len(names.Members)+len(names.Uncatalogued) > 0 {
@@ -47,7 +49,8 @@ func TestRoute(t *testing.T) {
 		t.Fatal(err)
 	}
 	after, newTag := get("")
-	if newTag == tag || !slices.ContainsFunc(after.Uncatalogued, func(c api.CredentialType) bool { return c.Code == added }) {
+	if newTag == tag ||
+		!slices.ContainsFunc(after.Uncatalogued, func(c api.CredentialType) bool { return c.Code == added }) {
 		t.Errorf("after a new trust list = %+v with the tag %s, want the new type and a new tag", after, newTag)
 	}
 }
@@ -63,15 +66,22 @@ func TestSurvey(t *testing.T) {
 	zhejiang.AddAuthority(trusttest.Grant{ID: "c", Types: []string{"marriage"}})
 	n := w.NextNational(func(l *national.List) {
 		l.Catalogue = national.Catalogue{
-			{Code: "birth", NameZH: "出生医学证明", DefinedBy: "部"}, {Code: "card", NameZH: "居民身份证", DefinedBy: "部", Sensitive: true},
-			{Code: "divorce", NameZH: "离婚证", DefinedBy: "部", Kind: "结（离）婚证"}, {Code: "marriage", NameZH: "结婚证", DefinedBy: "部", Kind: "结（离）婚证"},
+			{Code: "birth", NameZH: "出生医学证明", DefinedBy: "部"},
+			{Code: "card", NameZH: "居民身份证", DefinedBy: "部", Sensitive: true},
+			{Code: "divorce", NameZH: "离婚证", DefinedBy: "部", Kind: "结（离）婚证"},
+			{Code: "marriage", NameZH: "结婚证", DefinedBy: "部", Kind: "结（离）婚证"},
 		}
 	})
 	v := registry.View{National: n, Provinces: map[trust.Province]*registry.Province{}}
 	editions := map[trust.Province]listVersion{}
 	hold := func(p *trusttest.Province, change func(*list.List)) {
 		held := list.Evaluate(p.NextList(change), &p.Entry, n.Roots).Indexed()
-		v.Provinces[p.Entry.Code] = &registry.Province{Code: p.Entry.Code, Entry: &p.Entry, List: held, Head: p.NextHead(w.Now(), nil)}
+		v.Provinces[p.Entry.Code] = &registry.Province{
+			Code:  p.Entry.Code,
+			Entry: &p.Entry,
+			List:  held,
+			Head:  p.NextHead(w.Now(), nil),
+		}
 		editions[p.Entry.Code] = editionOf(held)
 	}
 	hold(shanghai, func(l *list.List) { l.OpenedTypes = []string{"card"} })
@@ -87,7 +97,13 @@ func TestSurvey(t *testing.T) {
 	for _, c := range slices.Concat(got.Types, got.Uncatalogued) {
 		types = append(types, fmt.Sprint(c.Code, c.IssuedIn, c.OpenedIn))
 	}
-	want := []string{"birth[] []", "card[310000 330000] [310000]", "divorce[330000] []", "marriage[310000] []", "local[310000] []"}
+	want := []string{
+		"birth[] []",
+		"card[310000 330000] [310000]",
+		"divorce[330000] []",
+		"marriage[310000] []",
+		"local[310000] []",
+	}
 	if !slices.Equal(types, want) {
 		t.Errorf("types = %q, want %q", types, want)
 	}
@@ -105,7 +121,8 @@ func TestSurvey(t *testing.T) {
 		h.issued[editions["310000"]] = append(h.issued[editions["310000"]], fmt.Sprint("invented", i))
 	}
 	if got := survey(&v, h.read(&v, editions)); len(got.Uncatalogued) != maxUncatalogued || got.MoreUncatalogued != 5 {
-		t.Errorf("a flood in the cached types gave %d and %d more, want %d and 5", len(got.Uncatalogued), got.MoreUncatalogued, maxUncatalogued)
+		t.Errorf("a flood in the cached types gave %d and %d more, want %d and 5",
+			len(got.Uncatalogued), got.MoreUncatalogued, maxUncatalogued)
 	}
 }
 
@@ -114,7 +131,10 @@ func BenchmarkIssuedTypes(b *testing.B) {
 	w := trusttest.NewWorld(trusttest.Config{Time: 1_800_000_000})
 	p := w.Admit("310000")
 	for i := range 62_000 / 34 {
-		p.AddAuthority(trusttest.Grant{ID: fmt.Sprintf("a%04d", i), Types: []string{fmt.Sprintf("11990000000000001G%03d", i%500)}})
+		p.AddAuthority(trusttest.Grant{
+			ID:    fmt.Sprintf("a%04d", i),
+			Types: []string{fmt.Sprintf("11990000000000001G%03d", i%500)},
+		})
 	}
 	held := list.Evaluate(p.NextList(nil), &p.Entry, w.NextNational(nil).Roots).Indexed()
 	for b.Loop() {

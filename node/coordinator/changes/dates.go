@@ -42,16 +42,21 @@ func changesOfThePast(old, next *list.List, appeared trust.Time) (found []findin
 		}
 		if t, ok := firstGain(was, a, past); ok {
 			found = append(found, finding{api.WarnBackdated,
-				phrase.New("anchor %s (%s) is granted from %s on, %d days before the list appeared", a.ID, a.Name, t, (appeared-t)/day)})
+				phrase.New("anchor %s (%s) is granted from %s on, %d days before the list appeared",
+					a.ID, a.Name, t, (appeared-t)/day)})
 		}
 		if t, ok := firstGain(a, was, past); ok {
 			found = append(found, finding{api.WarnClosedKey,
-				phrase.New("anchor %s (%s) loses its grant from %s on, %d days before the list appeared", a.ID, a.Name, t, (appeared-t)/day)})
+				phrase.New("anchor %s (%s) loses its grant from %s on, %d days before the list appeared",
+					a.ID, a.Name, t, (appeared-t)/day)})
 		}
 	}
 	for _, a := range old.Anchors {
 		if gone[a.ID] != nil {
-			found = append(found, finding{api.WarnClosedKey, phrase.New("anchor %s (%s) is removed or replaced, so all that it has signed fails", a.ID, a.Name)})
+			found = append(found, finding{
+				api.WarnClosedKey,
+				phrase.New("anchor %s (%s) is removed or replaced, so all that it has signed fails", a.ID, a.Name),
+			})
 		}
 	}
 	return found
@@ -65,9 +70,16 @@ func changeOfTheft(old, next *list.Anchor) []finding {
 	case was == is:
 		return nil
 	case was.IsZero() || (!is.IsZero() && is < was):
-		return []finding{{api.WarnClosedKey, phrase.New("the key of anchor %s (%s) is declared stolen since %s", next.ID, next.Name, is)}}
+		return []finding{{
+			api.WarnClosedKey,
+			phrase.New("the key of anchor %s (%s) is declared stolen since %s", next.ID, next.Name, is),
+		}}
 	}
-	return []finding{{api.WarnBackdated, phrase.New("the key of anchor %s (%s) counts again at %s, when it was declared stolen", next.ID, next.Name, old.CompromisedSince)}}
+	return []finding{{
+		api.WarnBackdated,
+		phrase.New("the key of anchor %s (%s) counts again at %s, when it was declared stolen",
+			next.ID, next.Name, old.CompromisedSince),
+	}}
 }
 
 // firstGain returns the first time before limit at which b is granted and a is not.

@@ -72,12 +72,24 @@ func (x *examination) nextList(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e := api.HistoryEntry{Province: h.Province, Epoch: h.Epoch, List: h.TrustList.Number, Digest: h.TrustList.Digest, Time: h.Issued}
+	e := api.HistoryEntry{
+		Province: h.Province,
+		Epoch:    h.Epoch,
+		List:     h.TrustList.Number,
+		Digest:   h.TrustList.Digest,
+		Time:     h.Issued,
+	}
 	e.Skipped = e.List - 1
 	if h.Epoch == x.Epoch {
 		e.Skipped -= x.List
 		if before != nil {
-			e.Before = &api.RollbackPoint{Digest: before.Digest, Epoch: before.Epoch, Sequence: before.Sequence, Issued: before.Issued, Leaves: before.Log.Size}
+			e.Before = &api.RollbackPoint{
+				Digest:   before.Digest,
+				Epoch:    before.Epoch,
+				Sequence: before.Sequence,
+				Issued:   before.Issued,
+				Leaves:   before.Log.Size,
+			}
 		}
 	}
 	found, err := x.inspect(ctx, old, next, h.Issued)
@@ -128,19 +140,27 @@ func (x *examination) inspect(ctx context.Context, old, next *list.List, appeare
 	is := statuslog.NewCounter(next)
 	var lost int
 	var first statuslog.LeafMeta
-	err := state.EachLeafMeta(x.tx.Store(), x.member, 0, x.member.Log.Size, func(_ uint64, m statuslog.LeafMeta, verified bool) error {
-		_, before := was.Key(m)
-		if _, after := is.Key(m); verified && before == statuslog.Counts && after != statuslog.Counts {
-			lost++
-			if lost == 1 {
-				first = m
+	err := state.EachLeafMeta(
+		x.tx.Store(),
+		x.member,
+		0,
+		x.member.Log.Size,
+		func(_ uint64, m statuslog.LeafMeta, verified bool) error {
+			_, before := was.Key(m)
+			if _, after := is.Key(m); verified && before == statuslog.Counts && after != statuslog.Counts {
+				lost++
+				if lost == 1 {
+					first = m
+				}
 			}
-		}
-		return ctx.Err()
-	})
+			return ctx.Err()
+		},
+	)
 	if lost > 0 {
 		found = slices.Insert(found, 0, finding{api.WarnClosedKey, phrase.New(
-			"status key %s of %s is closed from log position %d on; logged batches that no longer count: %d", first.KeyID.Short(), first.Authority, first.Position, lost)})
+			"status key %s of %s is closed from log position %d on; logged batches that no longer count: %d",
+			first.KeyID.Short(), first.Authority, first.Position, lost,
+		)})
 	}
 	return found, err
 }
@@ -165,9 +185,11 @@ func title(e api.HistoryEntry, old *list.List) phrase.Text {
 	case old.Number == 0:
 		return phrase.New("trust list %d, the first", e.List)
 	case old.Epoch != e.Epoch:
-		return phrase.New("trust list %d of the new epoch %d, compared with list %d of epoch %d", e.List, e.Epoch, old.Number, old.Epoch)
+		return phrase.New("trust list %d of the new epoch %d, compared with list %d of epoch %d",
+			e.List, e.Epoch, old.Number, old.Epoch)
 	case e.Skipped > 0:
-		return phrase.New("trust list %d, compared with list %d; this cluster never had those between", e.List, old.Number)
+		return phrase.New("trust list %d, compared with list %d; this cluster never had those between",
+			e.List, old.Number)
 	}
 	return phrase.New("trust list %d", e.List)
 }

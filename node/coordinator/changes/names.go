@@ -32,10 +32,16 @@ func foreignNames(member *national.Province, old, next *list.List) []finding {
 		switch owner, what := foreignOwner(member, a); owner {
 		case "":
 		case identifier.CentralBodies:
-			ministries = append(ministries, finding{api.WarnForeignName, phrase.New("anchor %s has %s, which belongs to a ministry or another central body", a.ID, what)})
+			ministries = append(ministries, finding{
+				api.WarnForeignName,
+				phrase.New("anchor %s has %s, which belongs to a ministry or another central body", a.ID, what),
+			})
 		default:
 			zh, _, _ := identifier.ProvinceName(owner)
-			others = append(others, finding{api.WarnForeignName, phrase.New("anchor %s has %s, which belongs to %s (%s)", a.ID, what, zh, owner)})
+			others = append(others, finding{
+				api.WarnForeignName,
+				phrase.New("anchor %s has %s, which belongs to %s (%s)", a.ID, what, zh, owner),
+			})
 		}
 	}
 	return append(ministries, others...)
@@ -57,7 +63,8 @@ func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, ph
 	foreign := func(owner trust.Province) bool { return owner != "" && owner != member.Code && owner != allowed }
 	name := phrase.New("the name %s", a.Name)
 	if !issues(a) { // CAs, time stampers and seal makers serve the whole country
-		if foreign(identifier.CentralBodies) && slices.Contains(centralBodies, strings.TrimPrefix(plain(a.Name), republic)) {
+		if foreign(identifier.CentralBodies) &&
+			slices.Contains(centralBodies, strings.TrimPrefix(plain(a.Name), republic)) {
 			return identifier.CentralBodies, name
 		}
 		return "", phrase.Text{}
@@ -83,7 +90,10 @@ func foreignOwner(member *national.Province, a *list.Anchor) (trust.Province, ph
 const republic = "中华人民共和国"
 
 // simplified covers the traditional characters of the best-known names.
-var simplified = strings.NewReplacer("國", "国", "華", "华", "務", "务", "總", "总", "東", "东", "廣", "广", "蘇", "苏", "廳", "厅", "稅", "税", "財", "财")
+var simplified = strings.NewReplacer(
+	"國", "国", "華", "华", "務", "务", "總", "总", "東", "东", "廣", "广", "蘇", "苏", "廳", "厅", "稅", "税",
+	"財", "财",
+)
 
 // plain returns the letters of a name, so that spaces, punctuation and invisible characters disguise nothing.
 func plain(name string) string {
@@ -96,7 +106,9 @@ func plain(name string) string {
 }
 
 // branch matches the names of the local offices that some central bodies have, such as 国家税务总局杭州市税务局.
-var branch = regexp.MustCompile(`^(国家税务总局.{2,}税务分?局|中国人民银行.{2,}[分支]行|国家(金融监督管理总局|外汇管理局).{2,}(监管局|分局)|国家统计局.{2,}调查总?队)`)
+var branch = regexp.MustCompile(
+	`^(国家税务总局.{2,}税务分?局|中国人民银行.{2,}[分支]行|国家(金融监督管理总局|外汇管理局).{2,}(监管局|分局)|国家统计局.{2,}调查总?队)`,
+)
 
 // ownerOfName returns the member that a name points to when lister lists it, or "".
 func ownerOfName(name string, lister trust.Province) trust.Province {
@@ -112,7 +124,8 @@ func ownerOfName(name string, lister trust.Province) trust.Province {
 		_, rest, found := strings.Cut(name, body)
 		switch {
 		case !found:
-		case strings.HasSuffix(body, "部") && strings.Count(name, body) == strings.Count(written, body+"门")+strings.Count(written, body+"队"):
+		case strings.HasSuffix(body, "部") &&
+			strings.Count(name, body) == strings.Count(written, body+"门")+strings.Count(written, body+"队"):
 			// 民政部门 is any office of civil affairs
 		case branch.MatchString(name) && strings.HasPrefix(name, body):
 			return placeAtStart(rest, true)

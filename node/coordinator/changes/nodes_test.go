@@ -71,7 +71,11 @@ func name(p *trusttest.Province, id, name string) *list.Anchor {
 	return a
 }
 
-func (c *country) await(n *nodetest.Node, code trust.Province, done func(api.CountryChanges) bool) (got api.CountryChanges) {
+func (c *country) await(
+	n *nodetest.Node,
+	code trust.Province,
+	done func(api.CountryChanges) bool,
+) (got api.CountryChanges) {
 	c.t.Helper()
 	var last error
 	err := nodetest.Until(c.ctx, "the changes", func() (bool, error) {
@@ -136,7 +140,9 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 			a.StatusKeys = append(a.StatusKeys, list.StatusKey{Key: trusttest.NewKey().Public()})
 		})
 		all := c.await(c.other, "", func(got api.CountryChanges) bool { return got.Behind == nil })
-		if len(all.Warnings) != 0 || len(all.History) != 4 || !strings.Contains(fmt.Sprint(all.History), "上海市教育委员会") {
+		if len(all.Warnings) != 0 ||
+			len(all.History) != 4 ||
+			!strings.Contains(fmt.Sprint(all.History), "上海市教育委员会") {
 			t.Fatalf("after honest work: %+v, want four lists and no warning", all)
 		}
 
@@ -149,7 +155,11 @@ func TestHonestWorkAndThenEveryWarning(t *testing.T) {
 			t.Fatalf("warnings = %+v, want one of each kind", got.Warnings)
 		}
 		w := got.Warnings[0]
-		if !strings.Contains(w.Text.ZH, "名称“公安部”") || w.List != 3 || !w.Recent || w.Before == nil || w.Before.Leaves != 2 {
+		if !strings.Contains(w.Text.ZH, "名称“公安部”") ||
+			w.List != 3 ||
+			!w.Recent ||
+			w.Before == nil ||
+			w.Before.Leaves != 2 {
 			t.Errorf("the first warning = %+v, with the rollback point %+v", w, w.Before)
 		}
 		metrics, err := c.other.Client.Raw(c.ctx, "/metrics")

@@ -18,7 +18,13 @@ const (
 )
 
 // kinds are the kinds of warning, the worst first.
-var kinds = []api.WarningKind{api.WarnForeignName, api.WarnBackdated, api.WarnClosedKey, api.WarnRevocations, api.WarnUnexamined}
+var kinds = []api.WarningKind{
+	api.WarnForeignName,
+	api.WarnBackdated,
+	api.WarnClosedKey,
+	api.WarnRevocations,
+	api.WarnUnexamined,
+}
 
 // A record is what the node has found out about one member, and how far it has read. One file holds both, so a crash only repeats work.
 type record struct {

@@ -26,9 +26,12 @@ type logCount struct {
 	Epoch uint64 `json:"epoch"`
 	Index uint64 `json:"index"` // of the next leaf to read
 
-	Began trust.Time `json:"began,omitzero"` // when the node first read the log; what was no longer recent then raises nothing
-	Today int64      `json:"today"`          // the day of the last counted leaf, in days since 1970
-	Days  []uint64   `json:"days"`           // Days[n] is the count of n days before Today
+	// when the node first read the log; what was no longer recent then raises nothing
+	Began trust.Time `json:"began,omitzero"`
+	// the day of the last counted leaf, in days since 1970
+	Today int64 `json:"today"`
+	// Days[n] is the count of n days before Today
+	Days []uint64 `json:"days"`
 
 	backlog bool // the last step left leaves unread
 }
@@ -92,8 +95,11 @@ func (x *examination) nextLeaves() error {
 			continue
 		}
 		if limit, crossed := c.add(leaf.Recorded, adverseEvents(leaf)); crossed && leaf.Recorded > c.Began-recent {
-			x.raise(api.ChangeWarning{Kind: api.WarnRevocations}, phrase.New("%d or more revocations on %s; up to %d a day would be usual",
-				c.Days[0], time.Unix(c.Today*day, 0).UTC().Format(time.DateOnly), limit))
+			x.raise(
+				api.ChangeWarning{Kind: api.WarnRevocations},
+				phrase.New("%d or more revocations on %s; up to %d a day would be usual",
+					c.Days[0], time.Unix(c.Today*day, 0).UTC().Format(time.DateOnly), limit),
+			)
 		}
 	}
 	return nil

@@ -105,7 +105,10 @@ func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWa
 		}
 	}
 	slices.SortStableFunc(all, func(a, b api.ChangeWarning) int {
-		return cmp.Or(cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind)), cmp.Compare(b.Time, a.Time))
+		return cmp.Or(
+			cmp.Compare(slices.Index(kinds, a.Kind), slices.Index(kinds, b.Kind)),
+			cmp.Compare(b.Time, a.Time),
+		)
 	})
 	return all
 }
@@ -114,7 +117,8 @@ func (w *Watcher) warnings(v *registry.View, only trust.Province) []api.ChangeWa
 func settled(w api.ChangeWarning, e *national.Province) bool {
 	pin := e.Compromised
 	before := w.Before
-	return e.Status == national.Withdrawn || (pin != nil && before != nil && pin.Head.Epoch == before.Epoch && pin.Head.Sequence <= before.Sequence)
+	return e.Status == national.Withdrawn ||
+		(pin != nil && before != nil && pin.Head.Epoch == before.Epoch && pin.Head.Sequence <= before.Sequence)
 }
 
 func members(v *registry.View, only trust.Province) (all []*registry.Province) {

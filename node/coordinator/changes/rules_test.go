@@ -31,10 +31,22 @@ func TestOwnerOfName(t *testing.T) {
 		names  string
 		want   trust.Province
 	}{
-		{shanghai, "公安部|中华人民共和国公安部|公安部交通管理局|公安部上海分局|上海市公安部|公安部（门户）|公安部 队伍管理局|公安部门 公安部|公 安·部|公\u200b安\u3164部|國務院|ＭＩＮＩＳＴＲＹ of Public Security|国家税务总局", centre},
+		{
+			shanghai,
+			"公安部|中华人民共和国公安部|公安部交通管理局|公安部上海分局|上海市公安部|公安部（门户）|公安部 队伍管理局|公安部门 公安部|公 安·部|公\u200b安\u3164部|國務院|ＭＩＮＩＳＴＲＹ of Public Security|国家税务总局",
+			centre,
+		},
 		{shanghai, "浙江省公安厅|电子证照 浙江省公安厅|浙江公安厅|杭州市公安局|国家税务总局浙江省税务局", zhejiang},
-		{shanghai, "上海市公安局|国家税务总局上海市税务局|中国人民银行上海市分行|中华人民共和国上海海关局|上海市浙江商会", shanghai},
-		{shanghai, "黄浦区民政部门|市场监督管理局|南京东路街道办事处|北京路市场监督管理局|浙江大学上海研究院|朝阳市场监督管理所", ""},
+		{
+			shanghai,
+			"上海市公安局|国家税务总局上海市税务局|中国人民银行上海市分行|中华人民共和国上海海关局|上海市浙江商会",
+			shanghai,
+		},
+		{
+			shanghai,
+			"黄浦区民政部门|市场监督管理局|南京东路街道办事处|北京路市场监督管理局|浙江大学上海研究院|朝阳市场监督管理所",
+			"",
+		},
 		{"630000", "海南藏族自治州公安局|海南州民政局|河南蒙古族自治县公安局", ""},
 		{"120000", "河北区教育局", ""},
 		{"340000", "马鞍山市公安局", "340000"},
@@ -72,32 +84,45 @@ func TestForeignNames(t *testing.T) {
 		granted []string
 		want    string // in the warning; empty for none
 	}{
-		"a new anchor":            {change: func(a *list.Anchor) { a.ID = "b" }},
-		"renamed":                 {change: func(a *list.Anchor) { a.Name = "公安部" }, want: "the name 公安部"},
-		"another's code":          {change: func(a *list.Anchor) { a.Authority = other }, want: "浙江省"},
-		"a ministry's code":       {change: func(a *list.Anchor) { a.Authority = ministry }, want: "a ministry"},
-		"vouches for another":     {change: func(a *list.Anchor) { a.Subjects = []string{other} }, want: other},
-		"name in the certificate": {change: func(a *list.Anchor) { a.Certificate = certificate("教育部", own) }, want: "a certificate for 教育部"},
-		"code in the certificate": {change: func(a *list.Anchor) { a.Certificate = certificate("x", other) }, want: other},
-		"granted by the list": {change: func(a *list.Anchor) {
-			a.Name = "公安部"
-			a.Authority = ministry
-		}, granted: []string{ministry}},
+		"a new anchor":        {change: func(a *list.Anchor) { a.ID = "b" }},
+		"renamed":             {change: func(a *list.Anchor) { a.Name = "公安部" }, want: "the name 公安部"},
+		"another's code":      {change: func(a *list.Anchor) { a.Authority = other }, want: "浙江省"},
+		"a ministry's code":   {change: func(a *list.Anchor) { a.Authority = ministry }, want: "a ministry"},
+		"vouches for another": {change: func(a *list.Anchor) { a.Subjects = []string{other} }, want: other},
+		"name in the certificate": {
+			change: func(a *list.Anchor) { a.Certificate = certificate("教育部", own) },
+			want:   "a certificate for 教育部",
+		},
+		"code in the certificate": {
+			change: func(a *list.Anchor) { a.Certificate = certificate("x", other) },
+			want:   other,
+		},
+		"granted by the list": {
+			change: func(a *list.Anchor) {
+				a.Name = "公安部"
+				a.Authority = ministry
+			},
+			granted: []string{ministry},
+		},
 		"an outside time stamper": {change: func(a *list.Anchor) {
 			a.Name = "杭州市时间戳公司"
 			a.Authority = other
 			a.Roles = stamper
 		}},
-		"a stamper as a ministry": {change: func(a *list.Anchor) {
-			a.Name = "公安部"
-			a.Roles = stamper
-		}, want: "a ministry"},
+		"a stamper as a ministry": {
+			change: func(a *list.Anchor) {
+				a.Name = "公安部"
+				a.Roles = stamper
+			},
+			want: "a ministry",
+		},
 	} {
 		next := &list.List{Anchors: []list.Anchor{old}}
 		c.change(&next.Anchors[0])
 		member := &national.Province{Code: shanghai, Authorities: c.granted}
 		found := foreignNames(member, &list.List{Anchors: []list.Anchor{old}}, next)
-		if (len(found) == 0) != (c.want == "") || (len(found) > 0 && !strings.Contains(found[0].text.String(), c.want)) {
+		if (len(found) == 0) != (c.want == "") ||
+			(len(found) > 0 && !strings.Contains(found[0].text.String(), c.want)) {
 			t.Errorf("%s: found %v, want %q", name, found, c.want)
 		}
 		if again := foreignNames(member, next, next); again != nil {
@@ -111,7 +136,11 @@ func TestChangesOfThePast(t *testing.T) {
 	p := w.Admit(shanghai)
 	now := w.Now()
 	anchor := func(id, authority string, certified, granted trust.Time) list.Anchor {
-		a := trusttest.Anchor(id, authority, p.CA.Certify(certs.Template{CommonName: id, NotBefore: now - certified*day}, trusttest.NewKey().Public()))
+		a := trusttest.Anchor(
+			id,
+			authority,
+			p.CA.Certify(certs.Template{CommonName: id, NotBefore: now - certified*day}, trusttest.NewKey().Public()),
+		)
 		a.Since = now - granted*day
 		return a
 	}
@@ -137,23 +166,27 @@ func TestChangesOfThePast(t *testing.T) {
 		next anchors
 		want []api.WarningKind
 	}{
-		"nothing":                   {a, anchors{a}, nil},
-		"a slow ceremony":           {a, anchors{a, anchor("b", "school", 6, 6)}, nil},
-		"a renewal":                 {a, anchors{become(a, list.Withdrawn, 1), anchor("b", "police", 20, 20)}, nil},
-		"an old CA":                 {a, anchors{a, ca}, nil},
-		"granted again":             {suspended, anchors{become(suspended, list.Granted, 1)}, nil},
-		"a backdated authority":     {a, anchors{a, anchor("b", "school", 20, 20)}, kinds[1:2]},
-		"a backdated renewal":       {a, anchors{a, anchor("b", "police", 40, 40)}, kinds[1:2]},
-		"before its certificate":    {a, anchors{a, anchor("b", "police", 10, 20)}, kinds[1:2]},
-		"backdated, then withdrawn": {a, anchors{a, become(anchor("b", "school", 90, 90), list.Withdrawn, 1)}, kinds[1:2]},
-		"an earlier start":          {a, anchors{earlier}, kinds[1:2]},
-		"a suspension erased":       {suspended, anchors{a}, kinds[1:2]},
-		"a theft erased":            {stolen, anchors{a}, kinds[1:2]},
-		"a later start":             {a, anchors{later}, kinds[2:3]},
-		"suspended for the past":    {a, anchors{suspended}, kinds[2:3]},
-		"stolen":                    {a, anchors{stolen}, kinds[2:3]},
-		"removed":                   {a, nil, kinds[2:3]},
-		"another certificate":       {a, anchors{anchor("a", "police", 300, 300)}, kinds[1:3]},
+		"nothing":                {a, anchors{a}, nil},
+		"a slow ceremony":        {a, anchors{a, anchor("b", "school", 6, 6)}, nil},
+		"a renewal":              {a, anchors{become(a, list.Withdrawn, 1), anchor("b", "police", 20, 20)}, nil},
+		"an old CA":              {a, anchors{a, ca}, nil},
+		"granted again":          {suspended, anchors{become(suspended, list.Granted, 1)}, nil},
+		"a backdated authority":  {a, anchors{a, anchor("b", "school", 20, 20)}, kinds[1:2]},
+		"a backdated renewal":    {a, anchors{a, anchor("b", "police", 40, 40)}, kinds[1:2]},
+		"before its certificate": {a, anchors{a, anchor("b", "police", 10, 20)}, kinds[1:2]},
+		"backdated, then withdrawn": {
+			a,
+			anchors{a, become(anchor("b", "school", 90, 90), list.Withdrawn, 1)},
+			kinds[1:2],
+		},
+		"an earlier start":       {a, anchors{earlier}, kinds[1:2]},
+		"a suspension erased":    {suspended, anchors{a}, kinds[1:2]},
+		"a theft erased":         {stolen, anchors{a}, kinds[1:2]},
+		"a later start":          {a, anchors{later}, kinds[2:3]},
+		"suspended for the past": {a, anchors{suspended}, kinds[2:3]},
+		"stolen":                 {a, anchors{stolen}, kinds[2:3]},
+		"removed":                {a, nil, kinds[2:3]},
+		"another certificate":    {a, anchors{anchor("a", "police", 300, 300)}, kinds[1:3]},
 	} {
 		found := changesOfThePast(&list.List{Anchors: anchors{c.old}}, &list.List{Anchors: c.next}, now)
 		if !slices.Equal(kindsOf(found), c.want) {
@@ -178,7 +211,13 @@ func TestUnusualDays(t *testing.T) {
 	for _, step := range []struct {
 		from, to, n int
 		want        []int
-	}{{0, 5, 100, nil}, {5, 40, 1000, []int{5, 6, 7}}, {40, 41, 10_000, nil}, {41, 42, 20_000, []int{41}}, {200, 201, 110, []int{200}}} {
+	}{
+		{0, 5, 100, nil},
+		{5, 40, 1000, []int{5, 6, 7}},
+		{40, 41, 10_000, nil},
+		{41, 42, 20_000, []int{41}},
+		{200, 201, 110, []int{200}},
+	} {
 		if got := steady(step.from, step.to, step.n); !slices.Equal(got, step.want) {
 			t.Errorf("%d a day from day %d: unusual days = %v, want %v", step.n, step.from, got, step.want)
 		}
@@ -201,10 +240,18 @@ func TestFloodHidesNoWarning(t *testing.T) {
 	r.warn(api.ChangeWarning{Kind: api.WarnBackdated, List: 1})
 	for n := range uint64(1000) {
 		r.warn(api.ChangeWarning{Kind: api.WarnForeignName, List: 2 + n, Time: trust.Time(n)})
-		r.add(api.HistoryEntry{Province: shanghai, List: 2 + n, Lines: []api.Sentence{{ZH: strings.Repeat("长", 10_000)}}})
+		r.add(api.HistoryEntry{
+			Province: shanghai,
+			List:     2 + n,
+			Lines:    []api.Sentence{{ZH: strings.Repeat("长", 10_000)}},
+		})
 	}
 	last := r.Warnings[len(r.Warnings)-1]
-	if len(r.Warnings) != 1+maxOfKind || r.Warnings[0].List != 1 || r.Warnings[1].List != 2 || last.List != 1001 || last.More != 1000-maxOfKind {
+	if len(r.Warnings) != 1+maxOfKind ||
+		r.Warnings[0].List != 1 ||
+		r.Warnings[1].List != 2 ||
+		last.List != 1001 ||
+		last.More != 1000-maxOfKind {
 		t.Errorf("warnings = %+v, want the first ones and the last, which counts the others", r.Warnings)
 	}
 	size := len(trusttest.Must(json.Marshal(r.History)))
@@ -218,7 +265,10 @@ func TestFloodHidesNoWarning(t *testing.T) {
 }
 
 func TestLastingBacklogIsAWarning(t *testing.T) {
-	x := examination{record: new(record), member: &registry.Province{Code: shanghai, Entry: new(national.Province), Log: registry.LogInfo{Size: 1}}}
+	x := examination{
+		record: new(record),
+		member: &registry.Province{Code: shanghai, Entry: new(national.Province), Log: registry.LogInfo{Size: 1}},
+	}
 	var p progress
 	for _, step := range [][2]trust.Time{{1, 0}, {maxBehind, 0}, {2 * maxBehind, 1}, {day, 1}, {2 * day, 2}} {
 		x.now = step[0]

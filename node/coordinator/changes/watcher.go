@@ -187,6 +187,9 @@ func (x *examination) noteBacklog(p *progress) {
 		p.behindSince = x.now
 	case x.now > p.behindSince+maxBehind:
 		p.behindSince = x.now + day
-		x.raise(api.ChangeWarning{Kind: api.WarnUnexamined}, phrase.New("it publishes faster than this node examines it, so other warnings come late"))
+		x.raise(
+			api.ChangeWarning{Kind: api.WarnUnexamined},
+			phrase.New("it publishes faster than this node examines it, so other warnings come late"),
+		)
 	}
 }

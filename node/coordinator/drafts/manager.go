@@ -104,7 +104,11 @@ func (s *state) check(e *dsse.Envelope, key *sm2sig.PublicKey) (*national.Docume
 	if !key.Verify(dsse.PAE(e.PayloadType, e.Payload), signature.Sig) {
 		return nil, trust.Refuse(trust.BadSignature, "the draft's signature by key %s is invalid", key.ID().Short())
 	}
-	raw, err := (&dsse.Envelope{PayloadType: e.PayloadType, Payload: e.Payload, Signatures: []dsse.Signature{signature}}).Marshal()
+	raw, err := (&dsse.Envelope{
+		PayloadType: e.PayloadType,
+		Payload:     e.Payload,
+		Signatures:  []dsse.Signature{signature},
+	}).Marshal()
 	if err != nil {
 		return nil, err
 	}

@@ -48,7 +48,9 @@ func (c Config) Country(v *registry.View, now trust.Time) api.Country {
 		out.Headline = out.Due[0].Title
 	}
 	if unreliable {
-		out.Summary = i18n.Sentence("So it does not judge the other members, and its figures may be old. Ask another node.")
+		out.Summary = i18n.Sentence(
+			"So it does not judge the other members, and its figures may be old. Ask another node.",
+		)
 	}
 	return out
 }

@@ -75,7 +75,9 @@ func forkDue(v *registry.View) []api.Due {
 		Who:     both(signers),
 		Command: saveProof,
 		Title:   i18n.Sentence("The national list has forked"),
-		Text:    i18n.Sentence("Two fully signed lists have the same number, so all credentials are indeterminate. Save the proof, find out who signed, and drop those keys in the next list."),
+		Text: i18n.Sentence(
+			"Two fully signed lists have the same number, so all credentials are indeterminate. Save the proof, find out who signed, and drop those keys in the next list.",
+		),
 	}}
 }
 
@@ -92,7 +94,9 @@ func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
 			Command: "hutong national sign",
 			Until:   l.NextUpdate,
 			Title:   i18n.Sentence("National list %d expires soon", l.Sequence),
-			Text:    i18n.Sentence("After its expiry, all credentials are indeterminate. Sign the next list, even without a change."),
+			Text: i18n.Sentence(
+				"After its expiry, all credentials are indeterminate. Sign the next list, even without a change.",
+			),
 		}
 		if now > l.NextUpdate {
 			d.Title = i18n.Sentence("National list %d has expired", l.Sequence)
@@ -106,8 +110,13 @@ func listDue(l *api.CountryList, now trust.Time) (all []api.Due) {
 				Level: api.LevelNotice,
 				Who:   both(coordinator),
 				Until: root.Until,
-				Title: i18n.Sentence("The root %s expires soon", api.Sentence{ZH: "“" + root.Name + "”", EN: strconv.Quote(root.Name)}),
-				Text:  i18n.Sentence("The authorities below it cannot issue afterwards. List its successor before that."),
+				Title: i18n.Sentence("The root %s expires soon", api.Sentence{
+					ZH: "“" + root.Name + "”",
+					EN: strconv.Quote(root.Name),
+				}),
+				Text: i18n.Sentence(
+					"The authorities below it cannot issue afterwards. List its successor before that.",
+				),
 			})
 		}
 	}
@@ -155,7 +164,12 @@ func (c Config) warningsDue(members []*member) []api.Due {
 		return nil
 	}
 	warnings := c.Warnings()
-	d := api.Due{Kind: suspect.kind, Level: suspect.level, Who: both(coordinator), Command: "hutong national show changes"}
+	d := api.Due{
+		Kind:    suspect.kind,
+		Level:   suspect.level,
+		Who:     both(coordinator),
+		Command: "hutong national show changes",
+	}
 	var concerned []*api.Member
 	total := 0
 	for _, w := range warnings {

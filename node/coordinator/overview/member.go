@@ -141,13 +141,18 @@ func withoutBlame(members []*member) []*member {
 
 // exclusion returns the coordinator's decision about a member that is not admitted.
 func exclusion(e *national.Province) api.MemberEvidence {
-	out := api.MemberEvidence{Kind: string(e.Status), Since: e.Since, Text: i18n.Sentence("The coordinator has suspended it.")}
+	out := api.MemberEvidence{
+		Kind:  string(e.Status),
+		Since: e.Since,
+		Text:  i18n.Sentence("The coordinator has suspended it."),
+	}
 	switch {
 	case e.Status == national.Withdrawn:
 		out.Text = i18n.Sentence("It is withdrawn for good.")
 	case e.InCompromisedEpoch():
 		out.Kind = compromised.kind
-		out.Text = i18n.Sentence("Its keys were stolen, and nothing after its head %d counts.", e.Compromised.Head.Sequence)
+		out.Text = i18n.Sentence("Its keys were stolen, and nothing after its head %d counts.",
+			e.Compromised.Head.Sequence)
 	}
 	if e.Reason != "" {
 		out.Text = i18n.Sentence("%s Reason: %s", out.Text, e.Reason)
@@ -162,14 +167,23 @@ func evidenceOf(p *registry.Province, holds registry.ListComparison) (all []api.
 		all = append(all, exclusion(p.Entry))
 	}
 	if e := p.Equivocation; e != nil {
-		add(equivocation.kind, i18n.Sentence("It signed two heads that contradict each other: %s", phrase.Message(e.Why)))
+		add(
+			equivocation.kind,
+			i18n.Sentence("It signed two heads that contradict each other: %s", phrase.Message(e.Why)),
+		)
 	}
 	if holds == registry.ListRival {
 		ref := p.Head.NationalList
-		add(rivalList.kind, i18n.Sentence("Its head names another national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()))
+		add(
+			rivalList.kind,
+			i18n.Sentence("Its head names another national list %d, with digest %s.", ref.Sequence, ref.Digest.Short()),
+		)
 	}
 	if p.Diverged {
-		add(diverged.kind, i18n.Sentence("Its status log at this node differs from the one that the national list names."))
+		add(
+			diverged.kind,
+			i18n.Sentence("Its status log at this node differs from the one that the national list names."),
+		)
 	}
 	if p.Shrunk != "" {
 		add(shrunk.kind, i18n.Sentence("Its trust list dropped earlier content: %s", phrase.Message(p.Shrunk)))

@@ -16,8 +16,8 @@ type problem struct {
 
 // problems has all of them. Within a level, this is their order in a response.
 var problems = []*problem{
-	equivocation, rivalList, diverged, compromised, unfitBuild, stale, listExpired, shrunk, olderList, newerList, noData, listEnding, overdue,
-	suspended, ending, oldBuild,
+	equivocation, rivalList, diverged, compromised, unfitBuild, stale, listExpired, shrunk, olderList, newerList,
+	noData, listEnding, overdue, suspended, ending, oldBuild,
 }
 
 // proven has the problems that follow from evidence, by its kind.
@@ -45,7 +45,9 @@ var equivocation = &problem{
 	command: saveProof,
 	word:    phrase.New("conflict"),
 	title:   phrase.New("contradictory heads were signed"),
-	text:    phrase.New("Its credentials are indeterminate. Save the proof, find out whether keys were stolen or an old backup was restored, and start a new epoch."),
+	text: phrase.New(
+		"Its credentials are indeterminate. Save the proof, find out whether keys were stolen or an old backup was restored, and start a new epoch.",
+	),
 }
 
 var rivalList = &problem{
@@ -55,7 +57,9 @@ var rivalList = &problem{
 	command: showMember,
 	word:    phrase.New("rival list"),
 	title:   phrase.New("another national list with the same number is in force there"),
-	text:    phrase.New("Either the national list has forked, or the member's head is false. Ask the member for that list."),
+	text: phrase.New(
+		"Either the national list has forked, or the member's head is false. Ask the member for that list.",
+	),
 }
 
 var diverged = &problem{
@@ -113,7 +117,9 @@ var stale = &problem{
 	command: runDoctor,
 	word:    phrase.New("stale"),
 	title:   phrase.New("no new data arrives"),
-	text:    phrase.New("Its credentials are indeterminate, and its new revocations are unknown. Its cluster has stopped, or the link to this node is broken."),
+	text: phrase.New(
+		"Its credentials are indeterminate, and its new revocations are unknown. Its cluster has stopped, or the link to this node is broken.",
+	),
 }
 
 var noData = &problem{
@@ -123,7 +129,9 @@ var noData = &problem{
 	command: runDoctor,
 	word:    phrase.New("no data"),
 	title:   phrase.New("no usable trust list and status log have arrived"),
-	text:    phrase.New("Its credentials are indeterminate. It must start its nodes, and publish a trust list under its present keys."),
+	text: phrase.New(
+		"Its credentials are indeterminate. It must start its nodes, and publish a trust list under its present keys.",
+	),
 }
 
 var olderList = &problem{
@@ -133,7 +141,9 @@ var olderList = &problem{
 	command: runDoctor,
 	word:    phrase.New("behind"),
 	title:   phrase.New("the newest national list has not arrived"),
-	text:    phrase.New("It does not know the latest suspensions, and may accept what the others refuse. A list normally arrives within seconds; otherwise call the member."),
+	text: phrase.New(
+		"It does not know the latest suspensions, and may accept what the others refuse. A list normally arrives within seconds; otherwise call the member.",
+	),
 }
 
 var newerList = &problem{
@@ -143,7 +153,9 @@ var newerList = &problem{
 	command: showMember,
 	word:    phrase.New("ahead"),
 	title:   phrase.New("a head names a national list that this node lacks"),
-	text:    phrase.New("Its credentials are indeterminate here. If the coordinator has signed no such list, the head is false or the coordinator's keys were stolen."),
+	text: phrase.New(
+		"Its credentials are indeterminate here. If the coordinator has signed no such list, the head is false or the coordinator's keys were stolen.",
+	),
 }
 
 // The level of listEnding and listExpired is that of renewal.

@@ -16,7 +16,8 @@ func namesOf(members []*api.Member) api.Sentence {
 		names = api.Sentence{ZH: names.ZH + "、" + m.Name.ZH, EN: names.EN + ", " + m.Name.EN}
 	}
 	if len(members) > named {
-		return i18n.Sentence("%[1]s and %[2]d more", names, len(members)-named) // the indexes select an entry that counts members
+		// the indexes select an entry that counts members
+		return i18n.Sentence("%[1]s and %[2]d more", names, len(members)-named)
 	}
 	return names
 }

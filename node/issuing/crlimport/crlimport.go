@@ -45,7 +45,13 @@ func Open(r *consensus.ReadTx, now trust.Time) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Log{Province: log.Province, tx: r, log: log, now: now, skew: time.Duration(r.View.National.Policy.Skew) * time.Second}, nil
+	return &Log{
+		Province: log.Province,
+		tx:       r,
+		log:      log,
+		now:      now,
+		skew:     time.Duration(r.View.National.Policy.Skew) * time.Second,
+	}, nil
 }
 
 // Delivered verifies a CRL from an authority: see revocation.CheckDelivered.
@@ -64,13 +70,19 @@ func (l *Log) Fetched(crl *certs.CRL, part *registry.CRLPartition, address strin
 
 // Import appends at most limit events that the log lacks, and returns them as a plan. Repeat it with a new Log until the plan is
 // complete. The crl event is last, so after an error or a crash the same CRL appends the rest.
-func (l *Log) Import(ctx context.Context, to Appender, in *revocation.CheckedCRL, limit int) (*revocation.Plan, []consensus.Receipt, error) {
+func (l *Log) Import(
+	ctx context.Context,
+	to Appender,
+	in *revocation.CheckedCRL,
+	limit int,
+) (*revocation.Plan, []consensus.Receipt, error) {
 	p, err := in.Plan(l, limit)
 	if err != nil {
 		return nil, nil, err
 	}
 	receipts, err := appendEvents(ctx, to, p.Events)
-	if errors.Is(err, consensus.ErrBusy) && len(receipts) > 0 { // busy means that nothing changed, so report the appended part
+	// busy means that nothing changed, so report the appended part
+	if errors.Is(err, consensus.ErrBusy) && len(receipts) > 0 {
 		p, err = in.Plan(l, len(receipts)*statuslog.MaxEvents)
 	}
 	return p, receipts, err
@@ -95,7 +107,8 @@ func keyOf(events []statuslog.Event) string {
 	var b []byte
 	for i := range events {
 		e := &events[i]
-		b = fmt.Appendf(b, "%x %d %d %d %d %q %q", e.Subject, e.Kind, e.Status, e.Effective, e.Expires, e.Reason, e.SourceCode)
+		b = fmt.Appendf(b, "%x %d %d %d %d %q %q",
+			e.Subject, e.Kind, e.Status, e.Effective, e.Expires, e.Reason, e.SourceCode)
 		if e.Corrects != nil {
 			b = fmt.Appendf(b, " %d %d", e.Corrects.Position, e.Corrects.Index)
 		}
@@ -112,11 +125,18 @@ func (l *Log) Events(authority string, kind statuslog.Kind, subject trust.Subjec
 
 // Certificates implements revocation.Log.
 func (l *Log) Certificates(f func(s trust.Subject, entries []statuslog.Entry) error) error {
-	return l.tx.Subjects(l.Province.Code, statuslog.KindCertificate, trust.Subject{}, func(s trust.Subject, all []statuslog.Entry) error {
-		imported := slices.DeleteFunc(slices.Clone(all), func(e statuslog.Entry) bool { return e.Authority != statuslog.CRLAuthority })
-		if len(imported) == 0 {
-			return nil
-		}
-		return f(s, imported)
-	})
+	return l.tx.Subjects(
+		l.Province.Code,
+		statuslog.KindCertificate,
+		trust.Subject{},
+		func(s trust.Subject, all []statuslog.Entry) error {
+			imported := slices.DeleteFunc(slices.Clone(all), func(e statuslog.Entry) bool {
+				return e.Authority != statuslog.CRLAuthority
+			})
+			if len(imported) == 0 {
+				return nil
+			}
+			return f(s, imported)
+		},
+	)
 }

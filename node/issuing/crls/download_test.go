@@ -96,7 +96,9 @@ func TestGet(t *testing.T) {
 		return download(t.Context(), client, address, mediaType, 1<<20)
 	}
 
-	loopback := restrictedDialer{Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}}
+	loopback := restrictedDialer{
+		Allow: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
+	}
 	for _, path := range []string{"/crl", "/moved"} {
 		if got, err := get(loopback, roots, server.URL+path); err != nil || string(got) != "content" {
 			t.Errorf("download(%s) = %q, %v, want the content", path, got, err)
@@ -109,7 +111,12 @@ func TestGet(t *testing.T) {
 	}
 	// Private addresses are rejected, whether literal or resolved, unless the configuration allows them.
 	port := server.URL[strings.LastIndex(server.URL, ":"):]
-	for _, inside := range []string{server.URL, "https://localhost" + port, "https://[::1]" + port, "https://169.254.169.254"} {
+	for _, inside := range []string{
+		server.URL,
+		"https://localhost" + port,
+		"https://[::1]" + port,
+		"https://169.254.169.254",
+	} {
 		if got, err := get(restrictedDialer{}, roots, inside+"/crl"); !errors.Is(err, errNotPublic) {
 			t.Errorf("download(%s) = %q, %v, want %v", inside, got, err, errNotPublic)
 		}

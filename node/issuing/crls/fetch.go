@@ -53,7 +53,11 @@ func (f *fetcher) fetch(ctx context.Context, a crladdress.Address) ([]found, err
 	return all, nil
 }
 
-func (f *fetcher) within(ctx context.Context, a crladdress.Address, fetch func(context.Context, crladdress.Address) ([]found, error)) ([]found, error) {
+func (f *fetcher) within(
+	ctx context.Context,
+	a crladdress.Address,
+	fetch func(context.Context, crladdress.Address) ([]found, error),
+) ([]found, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	all, err := fetch(ctx, a)

@@ -93,16 +93,47 @@ func TestHostileServers(t *testing.T) {
 	}{
 		{"a gigabyte announced", serve(t, gigabyte([]byte{0x30, 0x84, 0x40, 0, 0, 0}, []byte{0})), "more than", 8},
 		{"no length", serve(t, gigabyte([]byte{0x30, 0x80}, []byte{4, 0})), "not LDAP", 8},
-		{"a gigabyte of small entries", serve(t, gigabyte(nil, der.Sequence(der.Int(7), der.Element(0x64)))), "too many parts", 16},
-		{"a million empty values", serve(t, once(entryMessage(bytes.Repeat([]byte{4, 0}, 1<<20)))), "too many parts", 16},
+		{
+			"a gigabyte of small entries",
+			serve(t, gigabyte(nil, der.Sequence(der.Int(7), der.Element(0x64)))),
+			"too many parts",
+			16,
+		},
+		{
+			"a million empty values",
+			serve(t, once(entryMessage(bytes.Repeat([]byte{4, 0}, 1<<20)))),
+			"too many parts",
+			16,
+		},
 		{"deep nesting", serve(t, once(nested)), "too many parts", 8},
-		{"a large entry, then too much", serve(t, gigabyte(large, []byte{0x30, 0x84, 0x01, 0xff, 0xff, 0xff})), "more than", 64},
+		{
+			"a large entry, then too much",
+			serve(t, gigabyte(large, []byte{0x30, 0x84, 0x01, 0xff, 0xff, 0xff})),
+			"more than",
+			64,
+		},
 		{"another protocol", serve(t, once([]byte("SSH-2.0\r\n"))), "not LDAP", 8},
 		{"a gigabyte over HTTP", web.URL + "/gigabyte", "more than", 256},
 		{"a redirect inwards", web.URL + "/metadata", "another server", 8},
 		{"a redirect to another port", web.URL + "/port", "another server", 8},
-		{"a banner", strings.NewReplacer("ldap", "http", ",", "").Replace(serve(t, once([]byte("SECRET\r\n")))), "not in the protocol", 8},
-		{"a diagnostic message", serve(t, once(der.Sequence(der.Int(1), der.Element(0x65, der.Element(0x0a, []byte{50}), der.Octets(nil), der.Octets([]byte("SECRET")))))), "result 50", 8},
+		{
+			"a banner",
+			strings.NewReplacer("ldap", "http", ",", "").Replace(serve(t, once([]byte("SECRET\r\n")))),
+			"not in the protocol",
+			8,
+		},
+		{
+			"a diagnostic message",
+			serve(
+				t,
+				once(der.Sequence(
+					der.Int(1),
+					der.Element(0x65, der.Element(0x0a, []byte{50}), der.Octets(nil), der.Octets([]byte("SECRET"))),
+				)),
+			),
+			"result 50",
+			8,
+		},
 		{"another PEM block", web.URL + "/pem", "CRL", 8},
 		{"a web page", web.URL, "CRL", 8},
 	} {
@@ -111,7 +142,10 @@ func TestHostileServers(t *testing.T) {
 		err := fetchFrom(t, restrictedDialer{Allow: loopback}, time.Minute, c.address)
 		runtime.ReadMemStats(&after)
 		mib := (after.TotalAlloc - before.TotalAlloc) >> 20
-		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "SECRET") || mib > c.mib {
+		if err == nil ||
+			!strings.Contains(err.Error(), c.want) ||
+			strings.Contains(err.Error(), "SECRET") ||
+			mib > c.mib {
 			t.Errorf("%s: fetch() = %v with %d MiB, want %q with at most %d", c.name, err, mib, c.want, c.mib)
 		}
 	}
@@ -129,15 +163,23 @@ func TestServerHangs(t *testing.T) {
 
 func TestGuard(t *testing.T) {
 	cluster := func(address string, allow ...string) *config.Config {
-		return &config.Config{CRLs: config.CRLs{Allow: allow}, Cluster: config.Cluster{Members: []config.Member{{Address: address}}}}
+		return &config.Config{
+			CRLs:    config.CRLs{Allow: allow},
+			Cluster: config.Cluster{Members: []config.Member{{Address: address}}},
+		}
 	}
 	for _, c := range []struct {
 		cfg     *config.Config
 		allowed bool
-	}{{cluster("127.0.0.1:7101"), true}, {cluster("10.31.0.1:7101"), false}, {cluster("node.example:7101", "127.0.0.1/32"), true}} {
+	}{
+		{cluster("127.0.0.1:7101"), true},
+		{cluster("10.31.0.1:7101"), false},
+		{cluster("node.example:7101", "127.0.0.1/32"), true},
+	} {
 		err := fetchFrom(t, guardOf(c.cfg), time.Minute, serve(t, once([]byte("hello"))))
 		if errors.Is(err, errNotPublic) == c.allowed {
-			t.Errorf("fetch from loopback by a node at %s = %v, want allowed: %v", c.cfg.Cluster.Members[0].Address, err, c.allowed)
+			t.Errorf("fetch from loopback by a node at %s = %v, want allowed: %v",
+				c.cfg.Cluster.Members[0].Address, err, c.allowed)
 		}
 	}
 }

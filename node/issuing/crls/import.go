@@ -19,8 +19,12 @@ const maxEvents = 64 * statuslog.MaxEvents
 
 var (
 	errOnlyCAs   = errors.New("the entry has only a CRL of CAs (authorityRevocationList)")
-	errAmbiguous = errors.New("several entries below the address have a CRL of the CA; list the address of the right entry")
-	errForeign   = errors.New("the address is that of another CRL partition than the certificate names, and the CRL has no name")
+	errAmbiguous = errors.New(
+		"several entries below the address have a CRL of the CA; list the address of the right entry",
+	)
+	errForeign = errors.New(
+		"the address is that of another CRL partition than the certificate names, and the CRL has no name",
+	)
 )
 
 // choose returns the CRLs of a partition among those that an address has. A CA with two keys may have two. If none fits, it returns
@@ -64,7 +68,8 @@ func (s *scheduler) importFor(ctx context.Context, u use, all []found) (got impo
 		foreign = slices.Contains(u.partition.Foreign, u.address)
 		got.complete, err = s.importKind(ctx, u, complete, foreign)
 		own, _ := choose(u.partition, complete)
-		deltas = slices.DeleteFunc(deltas, func(f found) bool { // a search below a base also finds those of other partitions
+		// a search below a base also finds those of other partitions
+		deltas = slices.DeleteFunc(deltas, func(f found) bool {
 			return !u.partition.Covers(f.crl) || (!f.crl.Scope.Named && (len(own) == 0 || f.entry != own[0].entry))
 		})
 	}
@@ -108,7 +113,8 @@ func (s *scheduler) importOne(ctx context.Context, u use, crl *certs.CRL) (err e
 			}
 			complete = plan.Complete
 			if len(plan.Events) > 0 {
-				s.host.Log.Info("a fetched CRL was imported", "issuer", crl.IssuerText, "number", crl.Number, "events", len(plan.Events), "complete", complete)
+				s.host.Log.Info("a fetched CRL was imported",
+					"issuer", crl.IssuerText, "number", crl.Number, "events", len(plan.Events), "complete", complete)
 			}
 			return nil
 		})

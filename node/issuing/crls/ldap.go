@@ -16,8 +16,12 @@ const maxEntries = 64
 
 // attributes have CRLs (RFC 4523). Some servers insist on the option binary, and others do not know it.
 var attributes = []string{
-	"certificateRevocationList;binary", "certificateRevocationList", "authorityRevocationList;binary", "authorityRevocationList",
-	"deltaRevocationList;binary", "deltaRevocationList",
+	"certificateRevocationList;binary",
+	"certificateRevocationList",
+	"authorityRevocationList;binary",
+	"authorityRevocationList",
+	"deltaRevocationList;binary",
+	"deltaRevocationList",
 }
 
 var (
@@ -48,7 +52,12 @@ func (f *fetcher) search(ctx context.Context, a crladdress.Address) (_ []found, 
 	}()
 	all, err := read(conn, a.DN, ldap.ScopeBaseObject, "(objectClass=*)")
 	if errors.Is(err, errNoCRL) {
-		return read(conn, a.DN, ldap.ScopeWholeSubtree, "(|(certificateRevocationList=*)(authorityRevocationList=*)(deltaRevocationList=*))")
+		return read(
+			conn,
+			a.DN,
+			ldap.ScopeWholeSubtree,
+			"(|(certificateRevocationList=*)(authorityRevocationList=*)(deltaRevocationList=*))",
+		)
 	}
 	return all, err
 }
@@ -72,7 +81,8 @@ func read(conn *ldap.Conn, dn string, scope int, filter string) ([]found, error)
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded), errors.Is(err, ldap.ErrSizeLimitExceeded):
 		return nil, errAmbiguous
 	case errors.As(err, &refusal): // its text quotes the server
-		return nil, fmt.Errorf("searching the directory: LDAP result %d (%s)", refusal.ResultCode, ldap.LDAPResultCodeMap[refusal.ResultCode])
+		return nil, fmt.Errorf("searching the directory: LDAP result %d (%s)",
+			refusal.ResultCode, ldap.LDAPResultCodeMap[refusal.ResultCode])
 	case err != nil:
 		return nil, errMalformed
 	}

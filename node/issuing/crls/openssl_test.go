@@ -90,8 +90,13 @@ func (ca *opensslCA) certify(name string, key *sm2sig.PublicKey, point ...string
 		config += "crlDistributionPoints = point\n" + pointSection(point)
 	}
 	ca.write("leaf.cnf", config)
-	return trusttest.Must(certs.Parse(ca.run("x509", "-new", "-subj", "/C=CN/CN="+name, "-force_pubkey", "leaf.pub", "-CA", "ca.pem", "-CAkey", "key.pem",
-		"-sm3", "-sigopt", "distid:1234567812345678", "-extfile", "leaf.cnf", "-extensions", "leaf", "-outform", "DER")))
+	return trusttest.Must(
+		certs.Parse(ca.run(
+			"x509", "-new", "-subj", "/C=CN/CN="+name, "-force_pubkey", "leaf.pub", "-CA", "ca.pem",
+			"-CAkey", "key.pem", "-sm3", "-sigopt", "distid:1234567812345678", "-extfile", "leaf.cnf",
+			"-extensions", "leaf", "-outform", "DER",
+		)),
+	)
 }
 
 // crl issues the next CRL. It has an issuingDistributionPoint unless point is empty. revoked gives OpenSSL's name of each reason.
@@ -99,17 +104,23 @@ func (ca *opensslCA) crl(point string, number int, revoked map[*certs.Certificat
 	ca.issued++
 	index := ""
 	for c, reason := range revoked {
-		index += fmt.Sprintf("R\t491231000000Z\t%s,%s\t%s\tunknown\t/CN=%[3]s\n", ca.start.UTC().Format("060102150405Z"), reason, strings.ToUpper(strings.TrimPrefix(c.SerialText, "00")))
+		index += fmt.Sprintf("R\t491231000000Z\t%s,%s\t%s\tunknown\t/CN=%[3]s\n",
+			ca.start.UTC().Format("060102150405Z"), reason, strings.ToUpper(strings.TrimPrefix(c.SerialText, "00")))
 	}
 	ca.write("index.txt", index)
 	ca.write("number", fmt.Sprintf("%04X\n", number))
-	config := "[ca]\ndefault_ca = c\n[c]\ndatabase = index.txt\ncrlnumber = number\ncrl_extensions = e\n[e]\nauthorityKeyIdentifier = keyid\n" + ca.extensions
+	config := "[ca]\ndefault_ca = c\n[c]\ndatabase = index.txt\ncrlnumber = number\ncrl_extensions = e\n[e]\nauthorityKeyIdentifier = keyid\n" +
+		ca.extensions
 	ca.extensions = ""
 	if point != "" {
 		config += "issuingDistributionPoint = critical,@point\n" + pointSection([]string{point})
 	}
 	ca.write("ca.cnf", config)
 	made := ca.start.Add(time.Duration(ca.issued) * time.Second).UTC().Format("20060102150405Z")
-	return trusttest.Must(certs.CRLFromFile(ca.run("ca", "-gencrl", "-config", "ca.cnf", "-cert", "ca.pem", "-keyfile", "key.pem", "-md", "sm3",
-		"-sigopt", "distid:1234567812345678", "-crl_lastupdate", made, "-crlhours", "2")))
+	return trusttest.Must(
+		certs.CRLFromFile(ca.run(
+			"ca", "-gencrl", "-config", "ca.cnf", "-cert", "ca.pem", "-keyfile", "key.pem", "-md", "sm3",
+			"-sigopt", "distid:1234567812345678", "-crl_lastupdate", made, "-crlhours", "2",
+		)),
+	)
 }

@@ -124,7 +124,12 @@ func describe(p *registry.CRLPartition, results map[target]result) api.CRLPartit
 }
 
 // describeDelta sets state.DeltaNextUpdate, and reports whether verdicts note a missing delta CRL.
-func describeDelta(state *api.CRLPartition, p *registry.CRLPartition, log *registry.Log, complete *statuslog.Entry) (misses bool, _ error) {
+func describeDelta(
+	state *api.CRLPartition,
+	p *registry.CRLPartition,
+	log *registry.Log,
+	complete *statuslog.Entry,
+) (misses bool, _ error) {
 	delta, err := log.DeltaOf(complete)
 	if err != nil {
 		return false, err
@@ -169,9 +174,24 @@ func health(p *registry.CRLPartition, state *api.CRLPartition, missesDelta bool,
 const maxLabelled = 20
 
 var (
-	partitionsMetric = prometheus.NewDesc("hutong_crl_partitions", "CRLs that the trust list names, by health. Only the leader reports.", []string{"health"}, nil)
-	successMetric    = prometheus.NewDesc("hutong_crl_last_success_timestamp_seconds", "Last success at an address of a CRL with a problem, or 0. At most 20 addresses.", []string{"address"}, nil)
-	nextMetric       = prometheus.NewDesc("hutong_crl_next_update_timestamp_seconds", "Next update of the CRL at such an address, or 0.", []string{"address"}, nil)
+	partitionsMetric = prometheus.NewDesc(
+		"hutong_crl_partitions",
+		"CRLs that the trust list names, by health. Only the leader reports.",
+		[]string{"health"},
+		nil,
+	)
+	successMetric = prometheus.NewDesc(
+		"hutong_crl_last_success_timestamp_seconds",
+		"Last success at an address of a CRL with a problem, or 0. At most 20 addresses.",
+		[]string{"address"},
+		nil,
+	)
+	nextMetric = prometheus.NewDesc(
+		"hutong_crl_next_update_timestamp_seconds",
+		"Next update of the CRL at such an address, or 0.",
+		[]string{"address"},
+		nil,
+	)
 )
 
 type collector struct{ *scheduler }
@@ -198,8 +218,18 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 		for _, a := range p.Addresses {
 			if p.Health.NeedsAttention() && !labelled[a.Address] && len(labelled) < maxLabelled {
 				labelled[a.Address] = true
-				out <- prometheus.MustNewConstMetric(successMetric, prometheus.GaugeValue, float64(a.LastSuccess), a.Address)
-				out <- prometheus.MustNewConstMetric(nextMetric, prometheus.GaugeValue, float64(p.NextUpdate), a.Address)
+				out <- prometheus.MustNewConstMetric(
+					successMetric,
+					prometheus.GaugeValue,
+					float64(a.LastSuccess),
+					a.Address,
+				)
+				out <- prometheus.MustNewConstMetric(
+					nextMetric,
+					prometheus.GaugeValue,
+					float64(p.NextUpdate),
+					a.Address,
+				)
 			}
 		}
 	}

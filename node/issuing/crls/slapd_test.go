@@ -60,12 +60,23 @@ type world struct {
 func start(t *testing.T, nodes int, interval time.Duration) *world {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
-	w := &world{T: t, ctx: ctx, slapd: servers.ForTest(t, servers.StartLDAP), certificates: map[string]*certs.Certificate{}, licences: map[string]string{}}
+	w := &world{
+		T:            t,
+		ctx:          ctx,
+		slapd:        servers.ForTest(t, servers.StartLDAP),
+		certificates: map[string]*certs.Certificate{},
+		licences:     map[string]string{},
+	}
 	w.f = trusttest.Must(nodetest.Start(ctx, nodetest.Plan{
 		Sockets: true,
 		Dir:     t.TempDir(),
 		Clusters: []nodetest.ClusterPlan{
-			{Province: home, Nodes: nodes, Configure: func(c *config.Config) { c.CRLs.Interval = config.Duration(interval) }}, {Province: away},
+			{
+				Province:  home,
+				Nodes:     nodes,
+				Configure: func(c *config.Config) { c.CRLs.Interval = config.Duration(interval) },
+			},
+			{Province: away},
 		},
 	}))
 	t.Cleanup(func() { w.must(w.f.Close()) })
@@ -107,7 +118,9 @@ func (w *world) publish() {
 
 func (w *world) follower() *nodetest.Node {
 	nodes := w.f.Nodes()
-	return nodes[slices.IndexFunc(nodes, func(n *nodetest.Node) bool { return !trusttest.Must(n.Client.Node(w.ctx)).Leading })]
+	return nodes[slices.IndexFunc(nodes, func(n *nodetest.Node) bool {
+		return !trusttest.Must(n.Client.Node(w.ctx)).Leading
+	})]
 }
 
 func (w *world) visitor() *nodetest.Node { return w.f.Nodes()[len(w.f.Nodes())-1] }
@@ -118,7 +131,9 @@ func (w *world) wantVerdict(id string, result verdict.Result, code verdict.Findi
 	var last *verdict.Verdict
 	err := nodetest.Until(w.ctx, "the verdict", func() (_ bool, err error) {
 		last, err = w.visitor().Client.Verify(w.ctx, verdict.Request{Credential: w.licences[id]})
-		return err == nil && last.Result == result && ((code == "" && !last.Has(verdict.CRLStale) && !last.Has(verdict.CRLNotChecked)) || last.Has(code)), nil
+		return err == nil &&
+			last.Result == result &&
+			((code == "" && !last.Has(verdict.CRLStale) && !last.Has(verdict.CRLNotChecked)) || last.Has(code)), nil
 	})
 	if err != nil {
 		w.Fatalf("the verdict on %s = %+v, want %s %s", id, last, result, code)
@@ -147,7 +162,10 @@ func (w *world) wantHealth(all map[string]api.CRLPartition, id string, health ap
 	w.Helper()
 	p := all[id]
 	a := p.Addresses[0]
-	if p.Health != health || !strings.Contains(a.Error, fault) || (a.Error == "") != (fault == "") || (fault == "" && a.LastSuccess == 0) {
+	if p.Health != health ||
+		!strings.Contains(a.Error, fault) ||
+		(a.Error == "") != (fault == "") ||
+		(fault == "" && a.LastSuccess == 0) {
 		w.Errorf("the CRL of %s = %+v, want %s and the error %q", id, p, health, fault)
 	}
 }
@@ -186,8 +204,12 @@ func TestSlapd(t *testing.T) {
 	listAt(w.slapd.URL(sealDN))
 	old := w.ca.crl(taxDN, 5, nil)
 	w.must(errors.Join(
-		w.slapd.PutCRL(taxDN, old), w.slapd.PutCRL(otherDN, w.ca.crl(w.slapd.URL(otherDN), 900, nil)), w.slapd.PutCRL(chineseDN, w.ca.crl("", 3, nil)),
-		w.slapd.PutCRL(sealDN, w.ca.crl(sealDN, 0, nil)), w.slapd.PutCRL(aloneDN, w.ca.crl("", 70, nil)), w.slapd.PutReferral("cn=moved,c=cn", "ldap://"+server+"/"+aloneDN),
+		w.slapd.PutCRL(taxDN, old),
+		w.slapd.PutCRL(otherDN, w.ca.crl(w.slapd.URL(otherDN), 900, nil)),
+		w.slapd.PutCRL(chineseDN, w.ca.crl("", 3, nil)),
+		w.slapd.PutCRL(sealDN, w.ca.crl(sealDN, 0, nil)),
+		w.slapd.PutCRL(aloneDN, w.ca.crl("", 70, nil)),
+		w.slapd.PutReferral("cn=moved,c=cn", "ldap://"+server+"/"+aloneDN),
 	))
 	w.publish()
 
@@ -261,11 +283,18 @@ func TestSlapd(t *testing.T) {
 // wantPack judges a licence by an offline pack, some time after its download.
 func (w *world) wantPack(id string, later time.Duration, code verdict.Finding) {
 	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
-	response := trusttest.Must(http.Post("http://"+w.visitor().API()+"/v1/offline-pack", "application/json", strings.NewReader(request)))
+	response := trusttest.Must(http.Post(
+		"http://"+w.visitor().API()+"/v1/offline-pack",
+		"application/json",
+		strings.NewReader(request),
+	))
 	p := packtest.Of(response.Body)
 	now := trust.TimeOf(time.Now())
 	for after, want := range map[time.Duration]bool{0: false, later: true} {
-		v := trusttest.Must(p.Judge(verdict.Request{Credential: w.licences[id], AcceptStale: true}, pack.Clock{Now: now.Add(after), Received: now}))
+		v := trusttest.Must(p.Judge(verdict.Request{Credential: w.licences[id], AcceptStale: true}, pack.Clock{
+			Now:      now.Add(after),
+			Received: now,
+		}))
 		if v.Has(code) != want {
 			w.Errorf("offline after %s: %+v, want %s: %v", after, v, code, want)
 		}
@@ -303,7 +332,10 @@ func TestNewCRLCountsWhileAServerHangs(t *testing.T) {
 	w.must(w.slapd.PutCRL(taxDN, w.ca.crl(taxDN, 2, reasons{tax: "keyCompromise"})))
 	w.wantVerdict("tax", verdict.Invalid, verdict.CertificateRevoked)
 	w.wantVerdict("other", verdict.Valid, "")
-	w.must(w.slapd.PutCRL(rootDN, rootCRL(w.f.Now(), certs.RevokedEntry{SerialDER: w.ca.certificate.SerialDER, Revoked: w.f.Now() - trusttest.Day})))
+	w.must(w.slapd.PutCRL(rootDN, rootCRL(w.f.Now(), certs.RevokedEntry{
+		SerialDER: w.ca.certificate.SerialDER,
+		Revoked:   w.f.Now() - trusttest.Day,
+	})))
 	w.wantVerdict("other", verdict.Invalid, verdict.CertificateRevoked)
 	for _, p := range trusttest.Must(w.f.Nodes()[0].Client.CRLs(w.ctx)).Partitions {
 		if strings.HasPrefix(p.Anchors[0], "hangs") && p.Health != api.CRLWaiting {

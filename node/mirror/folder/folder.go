@@ -44,7 +44,10 @@ func Open(dir string, cfg Config) (*Registry, error) {
 	if info, err := os.Stat(dir); err != nil {
 		return nil, err
 	} else if !info.IsDir() {
-		return nil, fmt.Errorf("%s is a file, want the folder of a mirror; make one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`", dir)
+		return nil, fmt.Errorf(
+			"%s is a file, want the folder of a mirror; make one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`",
+			dir,
+		)
 	}
 	db, err := standalone.Read(dir, standalone.Config{Pin: cfg.Pin})
 	if errors.Is(err, fs.ErrNotExist) {
@@ -54,7 +57,10 @@ func Open(dir string, cfg Config) (*Registry, error) {
 	}
 	r := &Registry{db: db, tx: db.ReadTx(), keys: cfg.SubjectKeys}
 	if r.View().National == nil {
-		return nil, errors.Join(fmt.Errorf("the mirror in %s has no data yet; check its upstream and its national digest", dir), r.Close())
+		return nil, errors.Join(
+			fmt.Errorf("the mirror in %s has no data yet; check its upstream and its national digest", dir),
+			r.Close(),
+		)
 	}
 	return r, nil
 }
@@ -62,9 +68,16 @@ func Open(dir string, cfg Config) (*Registry, error) {
 // noMirror says what to do with a directory that has no registry.
 func noMirror(dir string) error {
 	if bases, _ := fs.Glob(os.DirFS(filepath.Clean(dir)), "*.base"); len(bases) > 0 { // the pattern is well-formed
-		return fmt.Errorf("%s has unverified bases and deltas; read them into a folder with `hutong node run --once --upstream %s --national DIGEST --dir DIR`", dir, dir)
+		return fmt.Errorf(
+			"%s has unverified bases and deltas; read them into a folder with `hutong node run --once --upstream %s --national DIGEST --dir DIR`",
+			dir,
+			dir,
+		)
 	}
-	return fmt.Errorf("%s is not the folder of a mirror; make one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`", dir)
+	return fmt.Errorf(
+		"%s is not the folder of a mirror; make one with `hutong node run --once --upstream URL --national DIGEST --dir DIR`",
+		dir,
+	)
 }
 
 // Judge returns the verdict on a credential, given as text or file content. Unreadable input also gets a verdict. If q.Now is zero, it is

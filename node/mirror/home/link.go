@@ -70,7 +70,12 @@ func New(cfg Config) *Link {
 	l.nodes.all = cfg.Nodes
 	l.nodes.first.Store(rand.Int32N(int32(max(len(cfg.Nodes), 1))))
 	l.keys = sync.OnceValues(func() (*subjectkeys.Cache, error) {
-		return subjectkeys.Open(subjectkeys.Config{Dir: filepath.Join(cfg.Dir, subjectkeys.Folder), Protector: cfg.Protector, Registry: cfg.Registry, Logger: cfg.Logger})
+		return subjectkeys.Open(subjectkeys.Config{
+			Dir:       filepath.Join(cfg.Dir, subjectkeys.Folder),
+			Protector: cfg.Protector,
+			Registry:  cfg.Registry,
+			Logger:    cfg.Logger,
+		})
 	})
 	return l
 }
@@ -89,7 +94,9 @@ func (l *Link) Run(ctx context.Context) error {
 	if l.cfg.Records == nil {
 		return l.keepInTouch(ctx)
 	}
-	return feature.Together(ctx, l.keepInTouch, func(ctx context.Context) error { return l.cfg.Records.Run(ctx, homeSource{l}) })
+	return feature.Together(ctx, l.keepInTouch, func(ctx context.Context) error {
+		return l.cfg.Records.Run(ctx, homeSource{l})
+	})
 }
 
 // keepInTouch reports and follows the answers. A mirror without a token cannot learn that the operator has taken the keys back, so it
@@ -184,7 +191,11 @@ func (c homeSource) SendUses(ctx context.Context, _ trust.Province, uses []wire.
 }
 
 // SubjectKey implements subjectkeys.Source. The cache checks the key against the digest from the trust list.
-func (c homeSource) SubjectKey(ctx context.Context, _ trust.Province, digest trust.Digest) (*statuslog.SubjectKey, error) {
+func (c homeSource) SubjectKey(
+	ctx context.Context,
+	_ trust.Province,
+	digest trust.Digest,
+) (*statuslog.SubjectKey, error) {
 	raw, err := c.link.call(ctx, tracker.KeyPath+digest.String(), "", nil)
 	if err != nil {
 		return nil, err

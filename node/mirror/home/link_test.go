@@ -121,11 +121,23 @@ func TestMirrorAndItsHome(t *testing.T) {
 func (c *city) tokenOpensNothing(t *testing.T) {
 	for _, rt := range node.Routes() {
 		method, path, _ := strings.Cut(rt.Pattern, " ")
-		allowed := (rt.Token == "mirror" && method == http.MethodPost) || strings.HasPrefix(path, files.Path) || rt.Pattern == "GET /v1/settings"
-		if allowed || rt.Token == "" || rt.Token == "session" || path == "/v1/credentials/status" || path == "/v1/cluster/join" { // the last two check later
+		allowed := (rt.Token == "mirror" && method == http.MethodPost) ||
+			strings.HasPrefix(path, files.Path) ||
+			rt.Pattern == "GET /v1/settings"
+		// the last two check later
+		if allowed ||
+			rt.Token == "" ||
+			rt.Token == "session" ||
+			path == "/v1/credentials/status" ||
+			path == "/v1/cluster/join" {
 			continue
 		}
-		r := trusttest.Must(http.NewRequestWithContext(c.ctx, method, c.node.URL()+strings.NewReplacer("{", "", "}", "").Replace(path), nil))
+		r := trusttest.Must(http.NewRequestWithContext(
+			c.ctx,
+			method,
+			c.node.URL()+strings.NewReplacer("{", "", "}", "").Replace(path),
+			nil,
+		))
 		r.Header.Set("Authorization", "Bearer "+c.token)
 		resp := trusttest.Must(c.HTTP.Do(r))
 		_ = resp.Body.Close()
@@ -142,7 +154,10 @@ func (c *city) query() api.Query {
 }
 
 func (c *city) liveCode() verdict.Request {
-	return verdict.Request{Credential: trusttest.Must(c.Stores[province].Show(nodetest.Patterns(province)[0], c.id)), Purpose: purpose}
+	return verdict.Request{
+		Credential: trusttest.Must(c.Stores[province].Show(nodetest.Patterns(province)[0], c.id)),
+		Purpose:    purpose,
+	}
 }
 
 func (c *city) relay(t *testing.T) {
@@ -213,10 +228,17 @@ func (c *city) lag(t *testing.T) {
 	check(t, nodetest.Until(c.ctx, "one mirror is current and one never heard of", func() (bool, error) {
 		state, err := c.node.Client.Node(c.ctx)
 		m := state.Mirrors
-		return len(m) == 2 && m[0].Health == api.MirrorCurrent && m[0].Release == release.Version && m[0].FormatVersion == national.NewestFormat &&
+		return len(m) == 2 &&
+			m[0].Health == api.MirrorCurrent &&
+			m[0].Release == release.Version &&
+			m[0].FormatVersion == national.NewestFormat &&
 			m[1].Health == api.MirrorNeverReported, err
 	}))
-	findings := doctor.Examine(c.ctx, doctor.Options{Node: c.node.URL(), Client: connect.Config{Dial: c.Network.DialContext}, Now: c.Now()}).Findings
+	findings := doctor.Examine(c.ctx, doctor.Options{
+		Node:   c.node.URL(),
+		Client: connect.Config{Dial: c.Network.DialContext},
+		Now:    c.Now(),
+	}).Findings
 	findings = slices.DeleteFunc(findings, func(f doctor.Finding) bool { return f.Check != "mirror" })
 	if len(findings) != 1 || !strings.Contains(findings[0].Symptom, "xuhui") {
 		t.Errorf("the doctor finds %+v, want only the mirror that has never reported", findings)
@@ -239,7 +261,9 @@ func (c *city) awaitKeys(t *testing.T, held bool) {
 func (c *city) subjectKeys(t *testing.T) {
 	c.awaitKeys(t, false)
 	for _, held := range []bool{true, false, true} {
-		trusttest.Must(access.ChangeMirror(c.node.Settings.Draft, pudong, func(p *access.Principal) { p.SubjectKeys = held }))
+		trusttest.Must(access.ChangeMirror(c.node.Settings.Draft, pudong, func(p *access.Principal) {
+			p.SubjectKeys = held
+		}))
 		check(t, c.node.PublishSettings())
 		c.awaitKeys(t, held)
 	}
@@ -248,7 +272,11 @@ func (c *city) subjectKeys(t *testing.T) {
 	wrong := subjectkeys.Read(dir, func() (keyfile.Protector, error) { return keyfile.Under("wrong"), nil })
 	right := subjectkeys.Read(dir, func() (keyfile.Protector, error) { return nodetest.Protector, nil })
 	if wrong.SubjectKey(digest) != nil || wrong.Err() == nil || right.SubjectKey(digest) == nil {
-		t.Errorf("reading the stored key: %v with a wrong passphrase and %v with the right one, want only the second to work", wrong.Err(), right.Err())
+		t.Errorf(
+			"reading the stored key: %v with a wrong passphrase and %v with the right one, want only the second to work",
+			wrong.Err(),
+			right.Err(),
+		)
 	}
 }
 
@@ -267,7 +295,9 @@ func (c *city) disconnected(t *testing.T) {
 	check(t, c.node.Start())
 	var uses api.Uses
 	check(t, nodetest.Until(c.ctx, "the record arrives", func() (done bool, err error) {
-		uses, err = c.node.Client.Uses(c.ctx, police.Token, api.UsesRequest{Handle: hex.EncodeToString(claims.Handle[:])})
+		uses, err = c.node.Client.Uses(c.ctx, police.Token, api.UsesRequest{
+			Handle: hex.EncodeToString(claims.Handle[:]),
+		})
 		return len(uses.Uses) > 0, err
 	}))
 	if len(uses.Uses) != 1 || uses.Uses[0].Mirror != pudong || uses.Uses[0].Province != province {
@@ -284,9 +314,20 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: province, Nodes: 2}}})
-		token := trusttest.Must(f.Nodes()[0].AddToken(access.Principal{Role: access.RoleMirror, Name: pudong, Region: "310115"}))
-		report := strings.NewReader(`{"release":"1.0.0","formatVersion":1,"heads":[],"waitingSeconds":0,"recordsLost":0}`)
-		r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, f.Nodes()[0].URL()+"/v1/mirrors/report", report))
+		token := trusttest.Must(f.Nodes()[0].AddToken(access.Principal{
+			Role:   access.RoleMirror,
+			Name:   pudong,
+			Region: "310115",
+		}))
+		report := strings.NewReader(
+			`{"release":"1.0.0","formatVersion":1,"heads":[],"waitingSeconds":0,"recordsLost":0}`,
+		)
+		r := trusttest.Must(http.NewRequestWithContext(
+			ctx,
+			http.MethodPost,
+			f.Nodes()[0].URL()+"/v1/mirrors/report",
+			report,
+		))
 		r.Header.Set("Authorization", "Bearer "+token)
 		resp := trusttest.Must(f.HTTP.Do(r))
 		defer resp.Body.Close()
@@ -295,7 +336,9 @@ func TestEveryNodeShowsAReport(t *testing.T) {
 		}
 		check(t, nodetest.Until(ctx, "the other node shows the mirror without data as behind", func() (bool, error) {
 			state, err := f.Nodes()[1].Client.Node(ctx)
-			return len(state.Mirrors) == 1 && state.Mirrors[0].Health == api.MirrorBehind && state.Mirrors[0].Lacking == 1, err
+			return len(state.Mirrors) == 1 &&
+				state.Mirrors[0].Health == api.MirrorBehind &&
+				state.Mirrors[0].Lacking == 1, err
 		}))
 	})
 }

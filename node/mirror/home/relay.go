@@ -27,12 +27,40 @@ const (
 )
 
 var (
-	errNoHome      = route.NewProblem(http.StatusMisdirectedRequest, api.NodeOnly, "This mirror has no home node; ask a node of the province", "")
-	errCertificate = route.NewProblem(http.StatusMisdirectedRequest, api.NodeOnly, "A TLCP client certificate does not pass a mirror; sign the request, or ask a node", "")
-	errSecondHop   = route.NewProblem(http.StatusMisdirectedRequest, api.NodeOnly, "The home of a mirror must be a node, but this one is another mirror", "")
-	errReceipt     = route.NewProblem(http.StatusMisdirectedRequest, api.NodeOnly, "A mirror signs no receipts; ask a node of the province", "")
-	errUnreachable = route.Unavailable(api.HomeUnreachable, "This mirror cannot reach a node of its province; nothing was sent")
-	errUnanswered  = route.NewProblem(http.StatusGatewayTimeout, api.HomeUnanswered, "The node of the province did not answer; the request may have taken effect", "")
+	errNoHome = route.NewProblem(
+		http.StatusMisdirectedRequest,
+		api.NodeOnly,
+		"This mirror has no home node; ask a node of the province",
+		"",
+	)
+	errCertificate = route.NewProblem(
+		http.StatusMisdirectedRequest,
+		api.NodeOnly,
+		"A TLCP client certificate does not pass a mirror; sign the request, or ask a node",
+		"",
+	)
+	errSecondHop = route.NewProblem(
+		http.StatusMisdirectedRequest,
+		api.NodeOnly,
+		"The home of a mirror must be a node, but this one is another mirror",
+		"",
+	)
+	errReceipt = route.NewProblem(
+		http.StatusMisdirectedRequest,
+		api.NodeOnly,
+		"A mirror signs no receipts; ask a node of the province",
+		"",
+	)
+	errUnreachable = route.Unavailable(
+		api.HomeUnreachable,
+		"This mirror cannot reach a node of its province; nothing was sent",
+	)
+	errUnanswered = route.NewProblem(
+		http.StatusGatewayTimeout,
+		api.HomeUnanswered,
+		"The node of the province did not answer; the request may have taken effect",
+		"",
+	)
 )
 
 // Only these headers pass. None of them says anything about the mirror.
@@ -136,7 +164,8 @@ func (l *Link) relay(c *route.Call, body []byte, use func(*http.Response) error)
 		return errNoHome
 	case c.R.Header.Get(api.LoginHeader) != "":
 		return errCertificate
-	case c.R.Header.Get(access.RelayHeader) != "": // it would hide the client from the node's address filter, and could loop
+	case c.R.Header.Get(access.RelayHeader) != "":
+		// it would hide the client from the node's address filter, and could loop
 		return errSecondHop
 	}
 	ctx, upload := api.WatchUpload(c.R.Context(), relayWithin)
@@ -148,7 +177,8 @@ func (l *Link) relay(c *route.Call, body []byte, use func(*http.Response) error)
 			break
 		}
 		resp, err := node.send(ctx, r)
-		_ = http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(route.WriteTimeout)) // a file may have taken longer
+		// a file may have taken longer
+		_ = http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(route.WriteTimeout))
 		if err == nil {
 			defer resp.Body.Close()
 			return use(resp)

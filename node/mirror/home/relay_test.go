@@ -56,14 +56,25 @@ func front(t *testing.T, nodes ...*fakeNode) http.Handler {
 			t.Errorf("the mirror logged %s", &log)
 		}
 	})
-	cfg := Config{Token: mirrorToken, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
+	cfg := Config{
+		Token:  mirrorToken,
+		Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})),
+	}
 	for _, n := range nodes {
 		cfg.Nodes = append(cfg.Nodes, Node{n.URL, n.Client().Transport})
 	}
 	l := New(cfg)
 	l.nodes.first.Store(0)
-	shared := route.NewShared(route.Config{AddressFilter: trusttest.Must(access.NewAddressFilter([]string{"0.0.0.0/0"}, 0, 0)), Clock: time.Now})
-	return httpapi.New(httpapi.Config{Shared: shared, Routes: l.Routes(shared), Tokens: access.NewTokens(nil), Logger: cfg.Logger})
+	shared := route.NewShared(route.Config{
+		AddressFilter: trusttest.Must(access.NewAddressFilter([]string{"0.0.0.0/0"}, 0, 0)),
+		Clock:         time.Now,
+	})
+	return httpapi.New(httpapi.Config{
+		Shared: shared,
+		Routes: l.Routes(shared),
+		Tokens: access.NewTokens(nil),
+		Logger: cfg.Logger,
+	})
 }
 
 // send makes a request from 192.0.2.1. header has names and values in turn.
@@ -108,8 +119,19 @@ func TestRelayCarriesOnlyTheOfficesCredential(t *testing.T) {
 		w.WriteHeader(http.StatusForbidden)
 		_, _ = io.Copy(w, r.Body)
 	})
-	w := send(front(t, node), http.MethodPost, "https://mirror/v1/queries", api.SessionHeader, "user", "Cookie", "other=1; __Host-hutong-session-320000=ticket",
-		"X-Forwarded-For", "127.0.0.1", "X-Forwarded-Proto", "https")
+	w := send(
+		front(t, node),
+		http.MethodPost,
+		"https://mirror/v1/queries",
+		api.SessionHeader,
+		"user",
+		"Cookie",
+		"other=1; __Host-hutong-session-320000=ticket",
+		"X-Forwarded-For",
+		"127.0.0.1",
+		"X-Forwarded-Proto",
+		"https",
+	)
 	want(t, "the node's answer", w, http.StatusForbidden, query)
 }
 
@@ -124,7 +146,11 @@ func TestRelayOfAFileOnASlowLink(t *testing.T) {
 		defer node.Close()
 		link := &http.Transport{DialContext: memnet.Slow(network.DialContext, 1000)}
 		node.Client().Transport = link
-		r := httptest.NewRequest(http.MethodPost, "https://mirror/v1/verify/receipt", bytes.NewReader(make([]byte, 8<<20)))
+		r := httptest.NewRequest(
+			http.MethodPost,
+			"https://mirror/v1/verify/receipt",
+			bytes.NewReader(make([]byte, 8<<20)),
+		)
 		w := httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer ht_office")
 		front(t, &fakeNode{Server: node}).ServeHTTP(w, r)
@@ -135,7 +161,9 @@ func TestRelayOfAFileOnASlowLink(t *testing.T) {
 
 func TestRelayKeepsASessionOffPlainHTTP(t *testing.T) {
 	const cookie = "hutong-session-320000=; Path=/; Max-Age=0; HttpOnly; %sSameSite=Strict"
-	h := front(t, startNode(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Set-Cookie", fmt.Sprintf(cookie, "")) }))
+	h := front(t, startNode(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Set-Cookie", fmt.Sprintf(cookie, ""))
+	}))
 	for mirror, added := range map[string]string{"https://mirror": "Secure; ", "http://localhost": ""} {
 		got := send(h, "POST", mirror+"/v1/session/end").Header().Get("Set-Cookie")
 		if got != fmt.Sprintf(cookie, added) {
@@ -150,10 +178,28 @@ func TestWhatNeverReachesANode(t *testing.T) {
 	token := []string{"Authorization", "Bearer ht_office"}
 	want(t, "no credential", send(h, "POST", "https://mirror/v1/queries"), 401, "unauthorized")
 	want(t, "an anonymous receipt", send(h, "POST", "https://mirror/v1/verify/receipt"), 421, api.NodeOnly)
-	want(t, "a TLCP certificate", send(h, "POST", "https://mirror/v1/queries", api.LoginHeader, "tlcp"), 421, api.NodeOnly)
+	want(
+		t,
+		"a TLCP certificate",
+		send(h, "POST", "https://mirror/v1/queries", api.LoginHeader, "tlcp"),
+		421,
+		api.NodeOnly,
+	)
 	want(t, "a sign-in in clear", send(h, "POST", "http://mirror/v1/session", token...), 403, "insecure")
-	want(t, "a sign-in from another site", send(h, "POST", "https://mirror/v1/session", "Sec-Fetch-Site", "cross-site"), 403, "cross-origin")
-	want(t, "another mirror's query", send(h, "POST", "https://mirror/v1/queries", append(token, access.RelayHeader, "10.0.0.1")...), 421, api.NodeOnly)
+	want(
+		t,
+		"a sign-in from another site",
+		send(h, "POST", "https://mirror/v1/session", "Sec-Fetch-Site", "cross-site"),
+		403,
+		"cross-origin",
+	)
+	want(
+		t,
+		"another mirror's query",
+		send(h, "POST", "https://mirror/v1/queries", append(token, access.RelayHeader, "10.0.0.1")...),
+		421,
+		api.NodeOnly,
+	)
 	want(t, "a write", send(h, "POST", "https://mirror/v1/status-batches", token...), 404, "not-found")
 	want(t, "no session", send(h, "GET", "https://mirror/v1/session"), 200, `"secure":true`)
 	want(t, "no home", ask(front(t)), 421, api.NodeOnly)

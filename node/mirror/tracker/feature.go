@@ -41,8 +41,10 @@ func (t *Tracker) Feature(cfg FeatureConfig) feature.Feature {
 			return h.Metrics.Register(t)
 		},
 		Routes: func(s *route.Shared) []route.Route { return t.routes(s, cfg) },
-		Calls:  []feature.Call{feature.Serve(callMirrors, func(context.Context, bool) ([]byte, error) { return t.Marshal() })},
-		Run:    t.Run,
+		Calls: []feature.Call{
+			feature.Serve(callMirrors, func(context.Context, bool) ([]byte, error) { return t.Marshal() }),
+		},
+		Run: t.Run,
 	}
 }
 

@@ -11,11 +11,23 @@ func byMirror(name, help string) *prometheus.Desc {
 }
 
 var (
-	contactDesc = byMirror("hutong_mirrors_last_contact_timestamp_seconds", "When the cluster last had a report of a mirror; 0 if never.")
+	contactDesc = byMirror(
+		"hutong_mirrors_last_contact_timestamp_seconds",
+		"When the cluster last had a report of a mirror; 0 if never.",
+	)
 	lagDesc     = byMirror("hutong_mirrors_lag_seconds", "How far a mirror was behind at its last report.")
-	lackingDesc = byMirror("hutong_mirrors_lacking_provinces", "Provinces of which a mirror had no head at its last report.")
-	waitingDesc = byMirror("hutong_mirrors_records_waiting_seconds", "Age of the oldest record of use that waited at a mirror.")
-	lostDesc    = byMirror("hutong_mirrors_records_lost_total", "Records of use that a mirror has lost since it started.")
+	lackingDesc = byMirror(
+		"hutong_mirrors_lacking_provinces",
+		"Provinces of which a mirror had no head at its last report.",
+	)
+	waitingDesc = byMirror(
+		"hutong_mirrors_records_waiting_seconds",
+		"Age of the oldest record of use that waited at a mirror.",
+	)
+	lostDesc = byMirror(
+		"hutong_mirrors_records_lost_total",
+		"Records of use that a mirror has lost since it started.",
+	)
 )
 
 // Describe implements prometheus.Collector.
@@ -36,7 +48,13 @@ func (t *Tracker) Collect(to chan<- prometheus.Metric) {
 			set(lagDesc, float64(m.LagSeconds))
 			set(lackingDesc, float64(m.Lacking))
 			set(waitingDesc, float64(m.WaitingSeconds))
-			to <- prometheus.MustNewConstMetric(lostDesc, prometheus.CounterValue, float64(m.RecordsLost), m.Name, m.Region)
+			to <- prometheus.MustNewConstMetric(
+				lostDesc,
+				prometheus.CounterValue,
+				float64(m.RecordsLost),
+				m.Name,
+				m.Region,
+			)
 		}
 	}
 }

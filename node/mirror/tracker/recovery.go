@@ -72,7 +72,10 @@ func (t *Tracker) Awaited(v *registry.View) (names []string) {
 	defer t.mu.Unlock()
 	for _, p := range admitted {
 		r := t.last[p.Name]
-		if r.Recovery != v.Recovering.Since || r.NationalList > has.NationalList || has.Lacks(r.Own) || r.Own.Leaves > has.Leaves {
+		if r.Recovery != v.Recovering.Since ||
+			r.NationalList > has.NationalList ||
+			has.Lacks(r.Own) ||
+			r.Own.Leaves > has.Leaves {
 			names = append(names, p.Name)
 		}
 	}
@@ -123,7 +126,12 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 			return r.AcceptUpdate(ctx, u)
 		}
 	}
-	s := statuslog.Subtree{Level: uint(min(in.Level, statuslog.MaxLevel+1)), Index: in.Index, Leaves: in.Leaves, Path: in.Path}
+	s := statuslog.Subtree{
+		Level:  uint(min(in.Level, statuslog.MaxLevel+1)),
+		Index:  in.Index,
+		Leaves: in.Leaves,
+		Path:   in.Path,
+	}
 	before, err := s.Verify(log.Size, log.Root)
 	if err != nil {
 		return err
@@ -132,7 +140,8 @@ func takeCopy(ctx context.Context, r Registry, in *api.MirrorCopy) error {
 	case stored.Size != s.Start(): // another source was faster
 		return nil
 	case stored.Root != before.Root():
-		return trust.Refuse(trust.RootMismatch, "the mirror's log of %s does not start with the %d stored leaves", v.Own, stored.Size)
+		return trust.Refuse(trust.RootMismatch, "the mirror's log of %s does not start with the %d stored leaves",
+			v.Own, stored.Size)
 	}
 	u.From = s.Start()
 	u.Leaves = s.Leaves

@@ -105,7 +105,8 @@ func (h handler) report(c *route.Call) error {
 	if err := c.ReadJSON(h.TokenBodies, route.MaxSmallBody, &in); err != nil {
 		return err
 	}
-	if in.FormatVersion < 1 || !characters.Only(in.Release, characters.Lower+characters.Upper+characters.Digits+".+-~", maxRelease) {
+	if in.FormatVersion < 1 ||
+		!characters.Only(in.Release, characters.Lower+characters.Upper+characters.Digits+".+-~", maxRelease) {
 		return trust.Refuse(trust.Malformed, "want the mirror's release and format version")
 	}
 	h.tracker.Note(c.Principal.Name, &in)
@@ -114,7 +115,11 @@ func (h handler) report(c *route.Call) error {
 }
 
 func (h handler) grant(c *route.Call, v *registry.View) error {
-	return c.WritePrivateJSON(api.MirrorGrant{SubjectKeys: c.Principal.SubjectKeys, Recovered: recovered(v), Settings: h.Settings()})
+	return c.WritePrivateJSON(api.MirrorGrant{
+		SubjectKeys: c.Principal.SubjectKeys,
+		Recovered:   recovered(v),
+		Settings:    h.Settings(),
+	})
 }
 
 func (h handler) uses(c *route.Call) error {

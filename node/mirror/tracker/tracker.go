@@ -69,7 +69,8 @@ type report struct {
 
 // after reports whether m is the later report. A mirror that has taken new settings reports twice in one second.
 func (m report) after(other report) bool {
-	return m.LastContact > other.LastContact || (m.LastContact == other.LastContact && m.Settings.Number > other.Settings.Number)
+	return m.LastContact > other.LastContact ||
+		(m.LastContact == other.LastContact && m.Settings.Number > other.Settings.Number)
 }
 
 // Open reads the reports in cfg.File. A missing or damaged file counts as none.
@@ -90,7 +91,13 @@ func (t *Tracker) open(cfg Config) {
 // Note stores a report of the mirror with a name.
 func (t *Tracker) Note(name string, r *api.MirrorReport) {
 	v := t.cfg.View()
-	m := report{AdmittedMirror: api.AdmittedMirror{LastContact: t.cfg.Now(), WaitingSeconds: max(r.WaitingSeconds, 0), RecordsLost: r.RecordsLost}}
+	m := report{
+		AdmittedMirror: api.AdmittedMirror{
+			LastContact:    t.cfg.Now(),
+			WaitingSeconds: max(r.WaitingSeconds, 0),
+			RecordsLost:    r.RecordsLost,
+		},
+	}
 	m.Release = r.Release
 	m.FormatVersion = r.FormatVersion
 	m.Settings = r.Settings
@@ -120,7 +127,13 @@ func Heads(v *registry.View) []api.MirrorHead {
 
 // HeadOf names a head.
 func HeadOf(h *head.Document) api.MirrorHead {
-	return api.MirrorHead{Province: h.Province, Epoch: h.Epoch, Sequence: h.Sequence, Issued: h.Issued, Leaves: h.Log.Size}
+	return api.MirrorHead{
+		Province: h.Province,
+		Epoch:    h.Epoch,
+		Sequence: h.Sequence,
+		Issued:   h.Issued,
+		Leaves:   h.Log.Size,
+	}
 }
 
 // lag compares a mirror's heads with the node's. A mirror that lacks only the newest head lags since that was issued. The node keeps no
@@ -186,7 +199,12 @@ func (t *Tracker) Settings() (all []api.SettingsPeer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, p := range admitted {
-		all = append(all, api.SettingsPeer{Name: p.Name, Mirror: true, LastContact: t.last[p.Name].LastContact, Has: t.last[p.Name].Settings})
+		all = append(all, api.SettingsPeer{
+			Name:        p.Name,
+			Mirror:      true,
+			LastContact: t.last[p.Name].LastContact,
+			Has:         t.last[p.Name].Settings,
+		})
 	}
 	return all
 }

@@ -101,7 +101,10 @@ func TestMetricsOfRulesAndPageExist(t *testing.T) {
 		exported = append(exported, f.GetName())
 	}
 	for _, path := range []string{"deploy/prometheus/rules.yml", "docs/reference/metrics.md"} {
-		named := regexp.MustCompile(`hutong_mirrors_\w+`).FindAllString(string(trusttest.Must(os.ReadFile("../../../"+path))), -1)
+		named := regexp.MustCompile(`hutong_mirrors_\w+`).FindAllString(
+			string(trusttest.Must(os.ReadFile("../../../"+path))),
+			-1,
+		)
 		slices.Sort(named)
 		if !slices.Equal(slices.Compact(named), exported) {
 			t.Errorf("%s names %v, want %v", path, named, exported)

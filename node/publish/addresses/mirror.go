@@ -83,7 +83,9 @@ func (m *mirror) fetch(ctx context.Context) bool {
 }
 
 func (m *mirror) save(list api.AddressList) {
-	if slices.Equal(list.Addresses, m.saved.Addresses) && m.current(&m.saved) && list.Expires-m.saved.Expires < trust.Time(slack/time.Second) {
+	if slices.Equal(list.Addresses, m.saved.Addresses) &&
+		m.current(&m.saved) &&
+		list.Expires-m.saved.Expires < trust.Time(slack/time.Second) {
 		return
 	}
 	raw, err := strictjson.Marshal(list)

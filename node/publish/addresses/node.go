@@ -45,8 +45,10 @@ func OfNode(listening func() string) feature.Feature {
 			return nil
 		},
 		Routes: func(s *route.Shared) []route.Route { return routes(s, n.list) },
-		Calls:  []feature.Call{feature.Serve(callAddress, func(context.Context, struct{}) (member, error) { return n.own, nil })},
-		Run:    func(ctx context.Context) error { return feature.Poll(ctx, refresh, n.askOthers) },
+		Calls: []feature.Call{
+			feature.Serve(callAddress, func(context.Context, struct{}) (member, error) { return n.own, nil }),
+		},
+		Run: func(ctx context.Context) error { return feature.Poll(ctx, refresh, n.askOthers) },
 	}
 }
 

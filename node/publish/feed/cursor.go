@@ -42,7 +42,12 @@ func parseCursor(text string) (c cursor, err error) {
 	place, truncations, _ := strings.Cut(text, "-")
 	c.truncations, _ = strconv.ParseUint(truncations, 16, 64) // a bad one gives another spelling
 	_, err = fmt.Sscanf(place, cursorFormat, &c.epoch, &c.subjectKeys, &c.position, &c.events, &c.check)
-	if err != nil || c.String() != text || c.epoch == 0 || c.events < 0 || c.events > wholeLeaf || (c.check == 0 && c.events != 0) {
+	if err != nil ||
+		c.String() != text ||
+		c.epoch == 0 ||
+		c.events < 0 ||
+		c.events > wholeLeaf ||
+		(c.check == 0 && c.events != 0) {
 		return c, trust.Refuse(trust.Malformed, "after: want the value of next from an earlier page")
 	}
 	return c, nil

@@ -191,9 +191,14 @@ func (w *walk) stateAfter(e *statuslog.Entry, last statuslog.EventRef) (_ status
 	if !slices.ContainsFunc(history, func(h statuslog.Entry) bool { return h.Ref == e.Ref }) {
 		return statuslog.State{}, nil
 	}
-	history = slices.DeleteFunc(slices.Clone(history), func(h statuslog.Entry) bool { return !h.Void && last.Before(h.Ref) })
+	history = slices.DeleteFunc(slices.Clone(history), func(h statuslog.Entry) bool {
+		return !h.Void && last.Before(h.Ref)
+	})
 	if e.Kind == statuslog.KindDispute {
-		return statuslog.State{Status: e.Status, Since: cmp.Or(statuslog.DisputedSince(history, math.MaxInt64), e.Effective)}, nil
+		return statuslog.State{
+			Status: e.Status,
+			Since:  cmp.Or(statuslog.DisputedSince(history, math.MaxInt64), e.Effective),
+		}, nil
 	}
 	return statuslog.Fold(history, math.MaxInt64), nil
 }

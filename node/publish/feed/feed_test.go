@@ -70,14 +70,30 @@ func (m *memory) add(status statuslog.Status, subjects ...byte) {
 	n := uint64(len(m.all))
 	b := statuslog.Batch{Province: m.Code, Authority: "A", Number: n + 1, Time: 1000}
 	for _, s := range subjects {
-		b.Events = append(b.Events, statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{s}, Status: status, Effective: trust.Time(1e6 + n)})
+		b.Events = append(b.Events, statuslog.Event{
+			Kind:      statuslog.KindCredential,
+			Subject:   trust.Subject{s},
+			Status:    status,
+			Effective: trust.Time(1e6 + n),
+		})
 	}
-	m.all = append(m.all, statuslog.Leaf{Position: n, Recorded: trust.Time(1000 + n), Signed: trusttest.Must(b.Sign(key))})
+	m.all = append(m.all, statuslog.Leaf{
+		Position: n,
+		Recorded: trust.Time(1000 + n),
+		Signed:   trusttest.Must(b.Sign(key)),
+	})
 }
 
 func (m *memory) page(after string, limit int) *api.Page {
 	m.Log.Size = uint64(len(m.all))
-	return trusttest.Must((&Log{province: &m.Province, standing: registry.StandingFresh, reported: m.reported, leaves: m}).Page(after, limit))
+	return trusttest.Must(
+		(&Log{
+			province: &m.Province,
+			standing: registry.StandingFresh,
+			reported: m.reported,
+			leaves:   m,
+		}).Page(after, limit),
+	)
 }
 
 func newMemory(leaves byte) *memory {
@@ -121,20 +137,48 @@ func TestPagesOfAnySizeHaveEachStatusOnce(t *testing.T) {
 
 func TestVoidEndIsInTheRow(t *testing.T) {
 	m := newMemory(0)
-	end := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Effective: 500, Expires: 600}
-	m.truncated = []statuslog.Entry{{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 900, Void: true, Event: end}}
+	end := statuslog.Event{
+		Kind:      statuslog.KindCredential,
+		Subject:   trust.Subject{1},
+		Status:    statuslog.StatusValid,
+		Effective: 500,
+		Expires:   600,
+	}
+	m.truncated = []statuslog.Entry{{
+		Ref:       statuslog.EventRef{Position: 9},
+		Authority: "A",
+		Recorded:  900,
+		Void:      true,
+		Event:     end,
+	}}
 	m.Truncated = 1
 	m.add(statuslog.StatusValid, 1)
 	c := m.page("", 10).Changes
-	if len(c) != 2 || !c[0].Void || c[0].InDoubtAfter != 600 || c[1].InDoubtAfter != 600 || c[1].Status != statuslog.StatusValid {
+	if len(c) != 2 ||
+		!c[0].Void ||
+		c[0].InDoubtAfter != 600 ||
+		c[1].InDoubtAfter != 600 ||
+		c[1].Status != statuslog.StatusValid {
 		t.Errorf("Page() = %+v, want the void end, and a valid row that keeps it", c)
 	}
 }
 
 func TestVoidLinkIsInTheRow(t *testing.T) {
 	m := newMemory(0)
-	link := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Effective: 500, Licence: &trust.Subject{2}}
-	m.truncated = []statuslog.Entry{{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 900, Void: true, Event: link}}
+	link := statuslog.Event{
+		Kind:      statuslog.KindCredential,
+		Subject:   trust.Subject{1},
+		Status:    statuslog.StatusValid,
+		Effective: 500,
+		Licence:   &trust.Subject{2},
+	}
+	m.truncated = []statuslog.Entry{{
+		Ref:       statuslog.EventRef{Position: 9},
+		Authority: "A",
+		Recorded:  900,
+		Void:      true,
+		Event:     link,
+	}}
 	m.Truncated = 1
 	c := m.page("", 10).Changes
 	if len(c) != 1 || !c[0].Void || !c[0].LinkInDoubt || c[0].Status != 0 || c[0].InDoubtAfter != 0 {
@@ -163,8 +207,19 @@ func TestDoubtsReachTheTable(t *testing.T) {
 	m.add(valid, 3, 4)
 	m.NotCounting = registry.Uncounted{{Position: 1, Why: string(statuslog.OutsideSpan)}}
 	for _, subject := range []byte{1, 4, 5, 6} {
-		event := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{subject}, Status: statuslog.StatusRevoked, Effective: 1}
-		m.truncated = append(m.truncated, statuslog.Entry{Ref: statuslog.EventRef{Position: 9}, Authority: "A", Recorded: 1001, Void: true, Event: event})
+		event := statuslog.Event{
+			Kind:      statuslog.KindCredential,
+			Subject:   trust.Subject{subject},
+			Status:    statuslog.StatusRevoked,
+			Effective: 1,
+		}
+		m.truncated = append(m.truncated, statuslog.Entry{
+			Ref:       statuslog.EventRef{Position: 9},
+			Authority: "A",
+			Recorded:  1001,
+			Void:      true,
+			Event:     event,
+		})
 		m.Truncated = m.Truncated + 1
 	}
 	for limit := 1; limit < 9; limit++ {
@@ -187,18 +242,33 @@ func TestDisputesHaveTheirOwnRow(t *testing.T) {
 		e := statuslog.DisputeEvent(trust.Subject{1}, disputed)
 		n := uint64(i + 1)
 		e.Effective = trust.Time(n)
-		b := statuslog.Batch{Province: m.Code, Authority: statuslog.DisputeAuthority, Operator: true, Number: n, Time: 1000, Events: []statuslog.Event{e}}
+		b := statuslog.Batch{
+			Province:  m.Code,
+			Authority: statuslog.DisputeAuthority,
+			Operator:  true,
+			Number:    n,
+			Time:      1000,
+			Events:    []statuslog.Event{e},
+		}
 		m.all = append(m.all, statuslog.Leaf{Position: n, Recorded: 1000, Signed: trusttest.Must(b.Sign(key))})
 	}
 	c := m.page("", MaxPage).Changes
-	if c[2].Kind != "dispute" || c[2].Status != statuslog.StatusDisputed || c[2].Since != 1 || c[3].Status != statuslog.StatusSettled {
+	if c[2].Kind != "dispute" ||
+		c[2].Status != statuslog.StatusDisputed ||
+		c[2].Since != 1 ||
+		c[3].Status != statuslog.StatusSettled {
 		t.Errorf("changes %+v, want a dispute since its first mark, then settled", c)
 	}
 }
 
 func TestIssuancesAreNoChanges(t *testing.T) {
 	m := newMemory(1)
-	e := statuslog.Event{Kind: statuslog.KindIssuance, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Effective: 1}
+	e := statuslog.Event{
+		Kind:      statuslog.KindIssuance,
+		Subject:   trust.Subject{1},
+		Status:    statuslog.StatusValid,
+		Effective: 1,
+	}
 	b := statuslog.Batch{Province: m.Code, Authority: "A", Number: 2, Time: 1000, Events: []statuslog.Event{e}}
 	want := len(m.page("", MaxPage).Changes)
 	m.all = append(m.all, statuslog.Leaf{Position: 1, Recorded: 1000, Signed: trusttest.Must(b.Sign(key))})
@@ -236,7 +306,8 @@ func TestCursorAfterTheLogChanged(t *testing.T) {
 		test.change(m)
 		p := m.page(after, MaxPage)
 		if p.Reset != test.reset || len(p.Changes) != test.changes || m.page(p.Next, 1).Reset != "" {
-			t.Errorf("%s: reset %q with %d changes, want %q once with %d", test.name, p.Reset, len(p.Changes), test.reset, test.changes)
+			t.Errorf("%s: reset %q with %d changes, want %q once with %d",
+				test.name, p.Reset, len(p.Changes), test.reset, test.changes)
 		}
 	}
 }

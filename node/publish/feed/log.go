@@ -40,7 +40,13 @@ func Of(ctx context.Context, r *state.ReadTx, code trust.Province, now trust.Tim
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{province: log.Province, standing: log.Standing, overdue: log.Overdue(), subjectKeys: len(log.Province.List.SubjectKeys()), leaves: stored{r, log.Province, &log}}
+	l := &Log{
+		province:    log.Province,
+		standing:    log.Standing,
+		overdue:     log.Overdue(),
+		subjectKeys: len(log.Province.List.SubjectKeys()),
+		leaves:      stored{r, log.Province, &log},
+	}
 	version, err := r.TruncatedVersion(code)
 	if digest := version.Reported(); len(digest) >= 8 {
 		l.reported = binary.BigEndian.Uint64(digest) | 1

@@ -66,29 +66,47 @@ func (l *Log) batchesOf(r *state.ReadTx, authority string, at cursor) (*api.OwnB
 	}
 	p := l.province
 	size := 0
-	page := &api.OwnBatches{Province: p.Code, Standing: l.standing, TrustList: p.List.Digest, Reset: reset, Batches: []api.OwnBatch{}, Next: at.String()}
+	page := &api.OwnBatches{
+		Province:  p.Code,
+		Standing:  l.standing,
+		TrustList: p.List.Digest,
+		Reset:     reset,
+		Batches:   []api.OwnBatch{},
+		Next:      at.String(),
+	}
 	page.Overdue = slices.Contains(l.overdue, authority)
 	if reset == "" && next == p.Log.Size {
 		return page, nil
 	}
-	err = state.EachLeafMeta(r.Store(), p, next, min(next+maxOwnLeaves, p.Log.Size), func(index uint64, m statuslog.LeafMeta, _ bool) error {
-		if size >= maxOwnBytes {
-			return errFull
-		}
-		next = index + 1
-		if m.Authority != authority {
+	err = state.EachLeafMeta(
+		r.Store(),
+		p,
+		next,
+		min(next+maxOwnLeaves, p.Log.Size),
+		func(index uint64, m statuslog.LeafMeta, _ bool) error {
+			if size >= maxOwnBytes {
+				return errFull
+			}
+			next = index + 1
+			if m.Authority != authority {
+				return nil
+			}
+			leaf, err := l.leaves.leaf(index)
+			if err != nil {
+				return err
+			}
+			if why := p.NotCounting.Why(leaf.Position); why == statuslog.Counts || why.Voids() {
+				page.Batches = append(page.Batches, api.OwnBatch{
+					Position: leaf.Position,
+					Recorded: leaf.Recorded,
+					Void:     why.Voids(),
+					Signed:   leaf.Signed,
+				})
+			}
+			size += len(leaf.Signed)
 			return nil
-		}
-		leaf, err := l.leaves.leaf(index)
-		if err != nil {
-			return err
-		}
-		if why := p.NotCounting.Why(leaf.Position); why == statuslog.Counts || why.Voids() {
-			page.Batches = append(page.Batches, api.OwnBatch{Position: leaf.Position, Recorded: leaf.Recorded, Void: why.Voids(), Signed: leaf.Signed})
-		}
-		size += len(leaf.Signed)
-		return nil
-	})
+		},
+	)
 	if err != nil && !errors.Is(err, errFull) {
 		return nil, err
 	}

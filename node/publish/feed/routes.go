@@ -98,7 +98,8 @@ func (h *handler) page(c *route.Call) error {
 			return c.WritePrivateJSON(page)
 		}
 		// A View shares the provinces that did not change.
-		for changed := h.Source.Changed(); ctx.Err() == nil && h.Source.View().Provinces[code] == before; changed = h.Source.Changed() {
+		for changed := h.Source.Changed(); ctx.Err() == nil &&
+			h.Source.View().Provinces[code] == before; changed = h.Source.Changed() {
 			select {
 			case <-changed:
 			case <-ctx.Done():

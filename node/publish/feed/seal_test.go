@@ -19,7 +19,12 @@ func TestALostSealStaysLostInTheFeed(t *testing.T) {
 		Time:      1000,
 		Events: []statuslog.Event{
 			{Kind: statuslog.KindSeal, Subject: trust.Subject{1}, Status: statuslog.StatusRevoked, Effective: 1e6},
-			{Kind: statuslog.KindSeal, Subject: trust.Subject{1}, Status: statuslog.StatusCancelled, Effective: 1e6 - 1},
+			{
+				Kind:      statuslog.KindSeal,
+				Subject:   trust.Subject{1},
+				Status:    statuslog.StatusCancelled,
+				Effective: 1e6 - 1,
+			},
 		},
 	}
 	m.all = []statuslog.Leaf{{Recorded: 1000, Signed: trusttest.Must(b.Sign(key))}}

@@ -24,7 +24,11 @@ type listCopy struct {
 }
 
 // open returns the result of read, or that of another request for the same list. The caller must call done, also after an error.
-func (c *copies) open(p trust.Province, digest trust.Digest, read func() ([]byte, error)) (raw []byte, done func(), err error) {
+func (c *copies) open(
+	p trust.Province,
+	digest trust.Digest,
+	read func() ([]byte, error),
+) (raw []byte, done func(), err error) {
 	id := copyID{p, digest}
 	c.mu.Lock()
 	if c.all == nil {

@@ -43,7 +43,11 @@ func (s *Service) Feature() feature.Feature {
 	return feature.Feature{
 		Open: func(host *feature.Host) error {
 			s.settings = host.Settings
-			s.publisher = files.NewPublisher(files.PublisherConfig{Registry: Store(host.Source), Clock: host.Clock, Logger: host.Log.With("part", "publish")})
+			s.publisher = files.NewPublisher(files.PublisherConfig{
+				Registry: Store(host.Source),
+				Clock:    host.Clock,
+				Logger:   host.Log.With("part", "publish"),
+			})
 			return nil
 		},
 		Routes: s.routes,
@@ -101,7 +105,10 @@ func (s *Service) listed(r *http.Request) bool {
 	}
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	followers := s.settings.Config().API.FollowerRanges()
-	return err == nil && slices.ContainsFunc(followers, func(p netip.Prefix) bool { return p.Contains(from.Addr().Unmap().WithZone("")) })
+	return err == nil &&
+		slices.ContainsFunc(followers, func(p netip.Prefix) bool {
+			return p.Contains(from.Addr().Unmap().WithZone(""))
+		})
 }
 
 type handler struct {
@@ -129,7 +136,9 @@ func (h *handler) serve(c *route.Call) error {
 		defer h.sending.Release()
 	}
 	raw, err := h.publisher.Fetch(ctx, name.String())
-	if err := route.IfSupported(http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(route.WriteTimeout))); err != nil {
+	if err := route.IfSupported(
+		http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(route.WriteTimeout)),
+	); err != nil {
 		return err
 	}
 	if !h.Fresh() {

@@ -184,7 +184,9 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 	}
 	now := m.now(r.View)
 	p := r.Published().Provinces[code]
-	if !p.Counts() || r.View.Age(code, now).Freshness == registry.Unavailable || pack.CheckHead(p.Head, entry, r.View.National.Policy, now) != nil {
+	if !p.Counts() ||
+		r.View.Age(code, now).Freshness == registry.Unavailable ||
+		pack.CheckHead(p.Head, entry, r.View.National.Policy, now) != nil {
 		return nil, nil
 	}
 	if p.KeyDropped { // a device would not know that revocations may be under that key
@@ -229,6 +231,8 @@ func (m *Maker) province(r *state.ReadTx, code trust.Province, authorities []str
 // listed returns the chosen authorities that are in p's trust list. The head key must not sign text that a client made up.
 func listed(p *registry.Province, chosen []string) []string {
 	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(chosen))), func(authority string) bool {
-		return list.First(p.List.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool { return a.Authority == authority }) == nil
+		return list.First(p.List.Select(list.ByAuthority(authority)).Entries(), func(a *list.Anchor) bool {
+			return a.Authority == authority
+		}) == nil
 	})
 }

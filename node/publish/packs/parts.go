@@ -58,7 +58,8 @@ func layersOf(sets [][]pack.Set, crls []pack.CRL, authorities []string) (out sta
 	var layers []pack.Layer
 	for _, all := range sets {
 		layers = append(layers, pack.Layer{Sets: slices.DeleteFunc(slices.Clone(all), func(s pack.Set) bool {
-			return s.Kind == statuslog.KindCredential && !wanted(authorities, s.Authority) // CRLs and seal makers concern all authorities
+			// CRLs and seal makers concern all authorities
+			return s.Kind == statuslog.KindCredential && !wanted(authorities, s.Authority)
 		})})
 	}
 	for _, l := range append(layers, pack.Layer{CRLs: crls}) {

@@ -48,7 +48,12 @@ type MakeFunc func(ctx context.Context, in *api.PackRequest) ([]byte, error)
 
 // Routes returns the route of offline packs.
 func Routes(s *route.Shared, makePack MakeFunc) []route.Route {
-	h := &handler{Shared: s, makePack: makePack, making: limit.NewQueue(maxMaking), sending: limit.NewSlots(maxPacks, maxPacks/4)}
+	h := &handler{
+		Shared:   s,
+		makePack: makePack,
+		making:   limit.NewQueue(maxMaking),
+		sending:  limit.NewSlots(maxPacks, maxPacks/4),
+	}
 	return []route.Route{
 		{
 			Pattern: "POST /v1/offline-pack",
@@ -86,7 +91,8 @@ func (h *handler) download(c *route.Call) error {
 		return trust.Refuse(trust.Malformed, "provinces: want at least one, and each once")
 	}
 	if authorities > maxAuthorities {
-		return trust.Refuse(trust.TooLarge, "authorities: %d, want at most %d; name none to get all", authorities, maxAuthorities)
+		return trust.Refuse(trust.TooLarge, "authorities: %d, want at most %d; name none to get all",
+			authorities, maxAuthorities)
 	}
 	raw, err := h.make(c, &in)
 	if err != nil {

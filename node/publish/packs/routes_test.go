@@ -49,7 +49,11 @@ func TestSlowAddressesCannotTakeAllPacks(t *testing.T) {
 	download := func(address, want int) {
 		t.Helper()
 		group.Go(func() {
-			r := httptest.NewRequest(http.MethodPost, "/v1/offline-pack", strings.NewReader(`{"provinces":[{"province":"310000"}]}`))
+			r := httptest.NewRequest(
+				http.MethodPost,
+				"/v1/offline-pack",
+				strings.NewReader(`{"provinces":[{"province":"310000"}]}`),
+			)
 			r.RemoteAddr = fmt.Sprintf("127.0.0.%d:1", address)
 			r.Header.Set("Content-Type", route.JSONType)
 			f.ServeHTTP(stalledClient{httptest.NewRecorder(), statuses, resume}, r)

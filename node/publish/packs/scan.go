@@ -120,7 +120,11 @@ func (s *scan) read(r *state.ReadTx, code trust.Province, now trust.Time, b *bud
 				continue
 			}
 			last := &entries[len(entries)-1]
-			s.crls = append(s.crls, pack.CRL{Subject: last.Subject, ThisUpdate: last.Effective, NextUpdate: last.Expires})
+			s.crls = append(s.crls, pack.CRL{
+				Subject:    last.Subject,
+				ThisUpdate: last.Effective,
+				NextUpdate: last.Expires,
+			})
 		}
 	}
 	var err error
@@ -181,10 +185,13 @@ func staysValid(entries []statuslog.Entry, now trust.Time) bool {
 		status := statuslog.Fold(entries, at).Status
 		return status == 0 || status == statuslog.StatusValid
 	}
-	return valid(now) && !slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective > now && !valid(e.Effective) })
+	return valid(now) &&
+		!slices.ContainsFunc(entries, func(e statuslog.Entry) bool { return e.Effective > now && !valid(e.Effective) })
 }
 
 // everOutOfUse reports whether a seal has had an adverse status that was no mistake. Sealings of that time fail after a reinstatement too.
 func everOutOfUse(entries []statuslog.Entry, now trust.Time) bool {
-	return slices.ContainsFunc(statuslog.Uncorrected(entries, now), func(e statuslog.Entry) bool { return !e.Void && e.Adverse() })
+	return slices.ContainsFunc(statuslog.Uncorrected(entries, now), func(e statuslog.Entry) bool {
+		return !e.Void && e.Adverse()
+	})
 }

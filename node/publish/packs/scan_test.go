@@ -52,7 +52,12 @@ func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 	defer p.Close()
 	now := time.Now()
 	end := trust.TimeOf(now.AddDate(1, 0, 0))
-	event := statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusValid, Expires: end}
+	event := statuslog.Event{
+		Kind:    statuslog.KindCredential,
+		Subject: trust.Subject{1},
+		Status:  statuslog.StatusValid,
+		Expires: end,
+	}
 	trusttest.Must(p.Registry.AppendOnce(t.Context(), p.Issuers[0].Code, "", []statuslog.Event{event}))
 	r := p.Registry.ReadTx()
 	defer r.Close()
@@ -62,13 +67,22 @@ func TestAnEndInTheLogJoinsTheSetBeforeItPasses(t *testing.T) {
 		m.budget = budget.New(budget.Second, nil)
 		s := trusttest.Must(m.scanned(r, r.View.Provinces[sample.Code], trust.TimeOf(now)))
 		if s.whole.subjects != want {
-			t.Errorf("%v before the end, the sets have %d subjects, want %d", end.Sub(trust.TimeOf(now)), s.whole.subjects, want)
+			t.Errorf("%v before the end, the sets have %d subjects, want %d",
+				end.Sub(trust.TimeOf(now)), s.whole.subjects, want)
 		}
 	}
 }
 
 func TestAVoidEndJoinsTheSetBeforeItPasses(t *testing.T) {
-	entries := []statuslog.Entry{{Void: true, Event: statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusValid, Effective: 1, Expires: 1000}}}
+	entries := []statuslog.Entry{{
+		Void: true,
+		Event: statuslog.Event{
+			Kind:      statuslog.KindCredential,
+			Status:    statuslog.StatusValid,
+			Effective: 1,
+			Expires:   1000,
+		},
+	}}
 	s := scan{kinds: []statuslog.Kind{statuslog.KindCredential}, lifetime: 100}
 	s.record("A", trust.Subject{1}, entries, 500)
 	if s.due != 900 {
@@ -81,7 +95,11 @@ func TestAHistoryThatIsTooLongJoinsTheSet(t *testing.T) {
 	for events, want := range map[int]int{statuslog.MaxHistory: 0, statuslog.MaxHistory + 1: 1} {
 		entries := make([]statuslog.Entry, events)
 		for i := range entries {
-			entries[i].Event = statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusValid, Effective: trust.Time(i + 1)}
+			entries[i].Event = statuslog.Event{
+				Kind:      statuslog.KindCredential,
+				Status:    statuslog.StatusValid,
+				Effective: trust.Time(i + 1),
+			}
 		}
 		s := scan{kinds: []statuslog.Kind{statuslog.KindCredential}}
 		s.record("A", trust.Subject{1}, entries, 1000)
@@ -105,7 +123,11 @@ func TestAProvinceThatDroppedASubjectKeyIsOmitted(t *testing.T) {
 		view.Provinces[sample.Code] = &own
 		m := New(Config{Source: p.Registry, Clock: time.Now, Dir: t.TempDir()})
 		m.partCollector = newPartCollector(nil)
-		packed := trusttest.Must(m.province(state.ReadTxOf(registry.New(view), r.Store().(*store.View)), sample.Code, nil))
+		packed := trusttest.Must(m.province(
+			state.ReadTxOf(registry.New(view), r.Store().(*store.View)),
+			sample.Code,
+			nil,
+		))
 		if (packed == nil) != dropped {
 			t.Errorf("with KeyDropped %v, the pack has %+v", dropped, packed)
 		}

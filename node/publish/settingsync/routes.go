@@ -20,7 +20,10 @@ var (
 		route.Forbidden("This requires the access token of an operator or a mirror"))
 
 	errNoEntry  = route.NotFound("No access entry has this name or digest; `hutong province access list` shows them")
-	errNotSaved = route.Unavailable("not-ready", "The change is in force at this node, but is not stored; check its disk and send it again")
+	errNotSaved = route.Unavailable(
+		"not-ready",
+		"The change is in force at this node, but is not stored; check its disk and send it again",
+	)
 )
 
 func (s *Service) routes(shared *route.Shared) []route.Route {
@@ -70,7 +73,11 @@ type handler struct {
 
 func (h handler) show(c *route.Call) error {
 	own := h.own.Current()
-	return c.WritePrivateJSON(api.Settings{State: h.State(), Envelope: own.Document.Raw, Removals: livesettings.APIRemovals(own.Removals)})
+	return c.WritePrivateJSON(api.Settings{
+		State:    h.State(),
+		Envelope: own.Document.Raw,
+		Removals: livesettings.APIRemovals(own.Removals),
+	})
 }
 
 func (h handler) publish(c *route.Call) error {

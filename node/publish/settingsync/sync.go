@@ -47,8 +47,10 @@ type Service struct {
 
 	reading  sync.Mutex // orders the calls of read
 	compared atomic.Pointer[comparison]
-	renewed  atomic.Int64 // the value of state.Settings.Restored when a client last sent a document that was signed after the restore
-	members  sync.Map     // id → api.SettingsPeer
+	// the value of state.Settings.Restored when a client last sent a document that was signed after the restore
+	renewed atomic.Int64
+	// id → api.SettingsPeer
+	members sync.Map
 }
 
 // A comparison relates the own copy to the replicated state.
@@ -79,10 +81,12 @@ func (s *Service) Feature(mirrors func() []api.SettingsPeer) feature.Feature {
 			return s.read()
 		},
 		Routes: s.routes,
-		Calls: []feature.Call{feature.Serve(callSettings, func(_ context.Context, t transfer) (api.SettingsStamp, error) {
-			s.merge(t.Envelope, t.Removals)
-			return s.own.Current().Stamp, nil
-		})},
+		Calls: []feature.Call{
+			feature.Serve(callSettings, func(_ context.Context, t transfer) (api.SettingsStamp, error) {
+				s.merge(t.Envelope, t.Removals)
+				return s.own.Current().Stamp, nil
+			}),
+		},
 		Run: func(ctx context.Context) error {
 			return feature.Together(ctx, s.follow, s.keepProposing, s.keepExchanging)
 		},
@@ -123,7 +127,12 @@ func (s *Service) read() error {
 	d := c.own.Document
 	held := c.held.Of(s.own.Signer())
 	if d.Number > held.Number {
-		c.lacking.Document = state.SettingsDocument{Signer: s.own.Signer(), Number: d.Number, Digest: d.Digest, Raw: d.Raw}
+		c.lacking.Document = state.SettingsDocument{
+			Signer: s.own.Signer(),
+			Number: d.Number,
+			Digest: d.Digest,
+			Raw:    d.Raw,
+		}
 	}
 	if !slices.Equal(c.own.Removals, c.held.Removals) {
 		c.lacking.Removals = c.own.Removals
@@ -204,7 +213,9 @@ func (s *Service) exchange(ctx context.Context, send bool) {
 func (s *Service) keepExchanging(ctx context.Context) error {
 	for ctx.Err() == nil {
 		own := s.own.Current()
-		s.exchange(ctx, slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool { return p.LastContact.IsZero() || !p.Has.Same(own.Stamp) }))
+		s.exchange(ctx, slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool {
+			return p.LastContact.IsZero() || !p.Has.Same(own.Stamp)
+		}))
 		select {
 		case <-own.Replaced:
 		case <-time.After(exchangeEvery):

@@ -62,7 +62,9 @@ func (l *Licence) Check() error {
 		return broken("fields.certificateIdentifier", "the same as identifier")
 	case l.Status != query.Active && l.Status != query.Unknown && !query.NotInForce(l.Status):
 		return broken("status", "active, not-yet-valid, suspended, expired, revoked or unknown")
-	case len(l.Holders) == 0 || len(l.Holders) > MaxHolders || slices.ContainsFunc(l.Holders, func(h query.Holder) bool { return h.Name+h.Number == "" || h.Check() != nil }):
+	case len(l.Holders) == 0 ||
+		len(l.Holders) > MaxHolders ||
+		slices.ContainsFunc(l.Holders, func(h query.Holder) bool { return h.Name+h.Number == "" || h.Check() != nil }):
 		return broken("holders", "1 to 64, each with a name or a number")
 	case len(l.Fields) > query.MaxFields:
 		return broken("fields", "at most 256")
@@ -98,8 +100,10 @@ func (r *Resolution) Check() error {
 		return broken("licences", "some if the state is good, and otherwise none")
 	}
 	holdsAll := func(h query.Holder) bool {
-		return h.Number != "" && !slices.ContainsFunc(r.Licences, func(l Licence) bool { // the name may have lost a character
-			return l.HeldBy(query.Holder{Number: h.Number, NumberType: h.NumberType}) != query.Same || l.HeldBy(h) == query.Different
+		// the name may have lost a character
+		return h.Number != "" && !slices.ContainsFunc(r.Licences, func(l Licence) bool {
+			return l.HeldBy(query.Holder{Number: h.Number, NumberType: h.NumberType}) != query.Same ||
+				l.HeldBy(h) == query.Different
 		})
 	}
 	err := checkAll(r.Licences)
@@ -120,9 +124,12 @@ func (f *Found) Check(r *FindRequest) error {
 			asked = identifier.LocalName(l.Type, l.Authority, r.LocalNumber)
 		}
 		switch {
-		case l.Type != r.Type || l.Authority != cmp.Or(r.Authority, l.Authority) || (asked != "" && !slices.Contains(l.Names(), asked)):
+		case l.Type != r.Type ||
+			l.Authority != cmp.Or(r.Authority, l.Authority) ||
+			(asked != "" && !slices.Contains(l.Names(), asked)):
 			return broken("licences", "only those with the type, authority and number of the request")
-		case asked == "" && l.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Same:
+		case asked == "" &&
+			l.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Same:
 			return broken("holders", "the whole number of the request, with its type")
 		}
 	}

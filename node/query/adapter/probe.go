@@ -32,7 +32,10 @@ type Finding struct {
 func (p Probe) Run(ctx context.Context) []Finding {
 	own := p.request(p.Sample)
 	_, err := p.Stranger.Find(ctx, own)
-	all := []Finding{{"token", expect(errors.Is(err, ErrRefused), errors.New("a wrong token must get HTTP status 401"))}}
+	all := []Finding{{
+		"token",
+		expect(errors.Is(err, ErrRefused), errors.New("a wrong token must get HTTP status 401")),
+	}}
 	sample, err := p.only(ctx, own)
 	all = append(all, Finding{"find", required(err)})
 	if err != nil {
@@ -49,7 +52,10 @@ func (p Probe) Run(ctx context.Context) []Finding {
 		all = append(all, Finding{"unknown-code", required(p.state(ctx, []byte(rand.Text()), Unknown))})
 	}
 	if p.Code != nil {
-		all = append(all, Finding{"good-code", required(p.goodCode(ctx, sample))}, Finding{"used-code", required(p.state(ctx, p.Code, Used, Expired))})
+		all = append(all, Finding{"good-code", required(p.goodCode(ctx, sample))}, Finding{
+			"used-code",
+			required(p.state(ctx, p.Code, Used, Expired)),
+		})
 	}
 	return all
 }
@@ -95,7 +101,10 @@ func (p Probe) only(ctx context.Context, r FindRequest) (Licence, error) {
 // agrees checks that the sample is among some licences, with all its numbers and its status.
 func agrees(sample Licence, among ...Licence) error {
 	same := func(l Licence) bool { return slices.Equal(l.Names(), sample.Names()) && l.Status == sample.Status }
-	return expect(slices.ContainsFunc(among, same), errors.New("the answer lacks the sample, or gives it other numbers or another status"))
+	return expect(
+		slices.ContainsFunc(among, same),
+		errors.New("the answer lacks the sample, or gives it other numbers or another status"),
+	)
 }
 
 func (p Probe) holders(ctx context.Context, sample Licence) error {

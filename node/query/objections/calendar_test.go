@@ -16,7 +16,10 @@ func TestIncompleteCalendar(t *testing.T) {
 		"2026-12-29T02:00:00Z": false,
 		"2026-12-30T02:00:00Z": true,
 	} {
-		got := c.incomplete([]api.ObjectionStep{{State: api.ObjectionFiled, Time: trusttest.Must(trust.ParseTime(start))}})
+		got := c.incomplete([]api.ObjectionStep{{
+			State: api.ObjectionFiled,
+			Time:  trusttest.Must(trust.ParseTime(start)),
+		}})
 		if got != want {
 			t.Errorf("incomplete(filed at %s) = %v, want %v", start, got, want)
 		}

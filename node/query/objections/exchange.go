@@ -47,7 +47,8 @@ func readProgress(body []byte) (p progress, ok bool) {
 
 // newRecord checks a filing. The ID covers the province and the filer, so nobody can read or occupy another's objection.
 func (s *Service) newRecord(from trust.Province, filer string, f filing) (*record, error) {
-	if filer != Holders && (filer == "" || !characters.Only(filer, characters.Digits+characters.Upper, statuslog.MaxAuthorityBytes)) {
+	if filer != Holders &&
+		(filer == "" || !characters.Only(filer, characters.Digits+characters.Upper, statuslog.MaxAuthorityBytes)) {
 		return nil, trust.BadField("authority", "want the code of an authority")
 	}
 	issuer, err := checkComplaint(f.Claim)
@@ -129,7 +130,11 @@ func (s *Service) exchange(ctx context.Context, r *record) query.Outcome {
 	if a.Outcome != query.Answered {
 		p = progress{r.Steps, r.Due, r.HolidaysUnknown}
 		reason = cmp.Or(a.Reason, string(a.Outcome))
-		if r.state() == api.ObjectionSending && (a.Outcome == query.NotFound || a.Outcome == query.Malformed || reason == "not-offered" || reason == "wrong-home") {
+		if r.state() == api.ObjectionSending &&
+			(a.Outcome == query.NotFound ||
+				a.Outcome == query.Malformed ||
+				reason == "not-offered" ||
+				reason == "wrong-home") {
 			p.Steps = []api.ObjectionStep{r.Steps[0], {State: api.ObjectionRefused, Time: s.cfg.Now()}}
 		}
 	}
@@ -154,7 +159,12 @@ func (s *Service) send(ctx context.Context, r *record) (none progress, _ query.A
 	if err != nil {
 		return none, query.Answer{Outcome: query.Malformed}
 	}
-	a := s.cfg.Send(ctx, query.Query{Home: r.Home, Operation: query.Objection, Authority: identifier.USCC(r.filer), Body: body})
+	a := s.cfg.Send(ctx, query.Query{
+		Home:      r.Home,
+		Operation: query.Objection,
+		Authority: identifier.USCC(r.filer),
+		Body:      body,
+	})
 	p, ok := readProgress(a.Body)
 	if a.Outcome == query.Answered && !ok {
 		return none, query.Answer{Outcome: query.NotProvided, Reason: "answer-unusable"}

@@ -61,7 +61,12 @@ type province struct {
 }
 
 func newWorld(t testing.TB) *world {
-	w := &world{TB: t, now: 1_800_000_000, key: trusttest.Must(statuslog.NewSubjectKey(rand.Reader)), stored: query.Answered}
+	w := &world{
+		TB:     t,
+		now:    1_800_000_000,
+		key:    trusttest.Must(statuslog.NewSubjectKey(rand.Reader)),
+		stored: query.Answered,
+	}
 	nation := trusttest.NewWorld(trusttest.Config{Time: w.now})
 	p := nation.Admit(guangdong)
 	code := p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{cardType}}).Code
@@ -71,7 +76,12 @@ func newWorld(t testing.TB) *world {
 		Own:      guangdong,
 		National: n,
 		Provinces: map[trust.Province]*registry.Province{
-			guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Indexed(), Head: p.NextHead(w.now, nil)},
+			guangdong: {
+				Code:  guangdong,
+				Entry: &p.Entry,
+				List:  list.Evaluate(l, &p.Entry, n.Roots).Indexed(),
+				Head:  p.NextHead(w.now, nil),
+			},
 		},
 	})
 	w.police = Caller{code, code}
@@ -178,7 +188,11 @@ func (p *province) PutObjection(_ context.Context, put *state.PutObjection) erro
 	return reply.Err()
 }
 
-func (p *province) AppendOnce(_ context.Context, authority, _ string, events []statuslog.Event) (none state.Receipt, _ error) {
+func (p *province) AppendOnce(
+	_ context.Context,
+	authority, _ string,
+	events []statuslog.Event,
+) (none state.Receipt, _ error) {
 	write := func() {
 		for _, e := range events {
 			e.Effective = p.w.now
@@ -192,7 +206,12 @@ func (p *province) AppendOnce(_ context.Context, authority, _ string, events []s
 	return none, nil
 }
 
-func (p *province) Events(_ trust.Province, authority string, kind statuslog.Kind, s trust.Subject) (found []statuslog.Entry, _ error) {
+func (p *province) Events(
+	_ trust.Province,
+	authority string,
+	kind statuslog.Kind,
+	s trust.Subject,
+) (found []statuslog.Entry, _ error) {
 	for _, e := range p.log {
 		if e.Authority == authority && e.Kind == kind && e.Subject == s {
 			found = append(found, e)

@@ -63,7 +63,10 @@ func (s *Service) writesAsLeader() (n uint64) {
 
 // report logs the failure of work that the next round repeats.
 func (s *Service) report(work string, err error) {
-	if err != nil && !refusedAs(err, state.Conflict) && !errors.Is(err, context.Canceled) && !errors.Is(err, state.ErrClosed) {
+	if err != nil &&
+		!refusedAs(err, state.Conflict) &&
+		!errors.Is(err, context.Canceled) &&
+		!errors.Is(err, state.ErrClosed) {
 		s.cfg.Logger.Warn(work, "error", err)
 	}
 }

@@ -66,7 +66,9 @@ func TestAcrossProvinces(t *testing.T) {
 		filed := object(hall, id, api.ObjectionFiled).ID.String()
 		decide := func(d api.Decision, result string, disputed bool) {
 			t.Helper()
-			reach(d.State, func() (api.Objection, error) { return follower(store.Authority.Token).Decide(ctx, filed, d) })
+			reach(d.State, func() (api.Objection, error) {
+				return follower(store.Authority.Token).Decide(ctx, filed, d)
+			})
 			reach(d.State, func() (api.Objection, error) { return hall.Find(ctx, filed) })
 			check(nodetest.Until(ctx, "上海 says "+result, func() (bool, error) {
 				v, err := counter.Client.Verify(ctx, verdict.Request{Credential: string(file)})

@@ -33,10 +33,31 @@ var states = map[api.ObjectionState]struct {
 	zh, en string
 	next   []api.ObjectionState
 }{
-	api.ObjectionSending:   {"正在送达发证省", "On its way to the home province", []api.ObjectionState{api.ObjectionFiled}},
-	api.ObjectionFiled:     {"已送达，待受理", "Filed; waiting for the issuing authority", []api.ObjectionState{api.ObjectionAccepted, api.ObjectionRefused}},
-	api.ObjectionAccepted:  {"已受理", "Accepted", []api.ObjectionState{api.ObjectionChecking, api.ObjectionCorrected, api.ObjectionUpheld, api.ObjectionUnsettled}},
-	api.ObjectionChecking:  {"情况复杂，延期核查", "Being checked as a hard case", []api.ObjectionState{api.ObjectionCorrected, api.ObjectionUpheld, api.ObjectionUnsettled}},
+	api.ObjectionSending: {
+		"正在送达发证省",
+		"On its way to the home province",
+		[]api.ObjectionState{api.ObjectionFiled},
+	},
+	api.ObjectionFiled: {
+		"已送达，待受理",
+		"Filed; waiting for the issuing authority",
+		[]api.ObjectionState{api.ObjectionAccepted, api.ObjectionRefused},
+	},
+	api.ObjectionAccepted: {
+		"已受理",
+		"Accepted",
+		[]api.ObjectionState{
+			api.ObjectionChecking,
+			api.ObjectionCorrected,
+			api.ObjectionUpheld,
+			api.ObjectionUnsettled,
+		},
+	},
+	api.ObjectionChecking: {
+		"情况复杂，延期核查",
+		"Being checked as a hard case",
+		[]api.ObjectionState{api.ObjectionCorrected, api.ObjectionUpheld, api.ObjectionUnsettled},
+	},
 	api.ObjectionRefused:   {"不予受理", "Refused", nil},
 	api.ObjectionCorrected: {"已更正", "Corrected by a new credential", nil},
 	api.ObjectionUpheld:    {"经核查无误，维持原证照", "The credential is right as it is", nil},
@@ -76,10 +97,17 @@ func checkDecision(d api.Decision) error {
 		return trust.BadField("state", "want accepted, refused, checking, corrected, upheld or unsettled")
 	}
 	_, _, err := identifier.ParseLicence(d.Successor)
-	if (d.State == api.ObjectionCorrected && err != nil) || (d.State != api.ObjectionCorrected && (d.Successor != "" || d.Supersede)) {
-		return trust.BadField("successor", "want an identifier of GB/T 36904 with the state corrected, and none otherwise")
+	if (d.State == api.ObjectionCorrected && err != nil) ||
+		(d.State != api.ObjectionCorrected && (d.Successor != "" || d.Supersede)) {
+		return trust.BadField(
+			"successor",
+			"want an identifier of GB/T 36904 with the state corrected, and none otherwise",
+		)
 	}
-	if d.Note != "" || d.State == api.ObjectionRefused || d.State == api.ObjectionUpheld || d.State == api.ObjectionUnsettled {
+	if d.Note != "" ||
+		d.State == api.ObjectionRefused ||
+		d.State == api.ObjectionUpheld ||
+		d.State == api.ObjectionUnsettled {
 		return checkText("note", d.Note, maxText)
 	}
 	return nil
@@ -87,7 +115,10 @@ func checkDecision(d api.Decision) error {
 
 func checkText(member, s string, limit int) error {
 	control := func(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
-	if strings.TrimSpace(s) == "" || !utf8.ValidString(s) || utf8.RuneCountInString(s) > limit || strings.ContainsFunc(s, control) {
+	if strings.TrimSpace(s) == "" ||
+		!utf8.ValidString(s) ||
+		utf8.RuneCountInString(s) > limit ||
+		strings.ContainsFunc(s, control) {
 		return trust.BadField(member, "want one line of 1 to %d characters", limit)
 	}
 	return nil

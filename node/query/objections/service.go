@@ -101,7 +101,10 @@ func (s *Service) File(ctx context.Context, who Caller, key string, claim api.Co
 	if r.Home, err = queries.HomeOf(s.cfg.Registry.View(), claim.Identifier); queries.Temporary(err) {
 		return none, trust.Refuse(trust.NotReady, "the trust list of the credential's province is unusable now")
 	} else if err != nil {
-		return none, trust.Refuse(trust.UnknownAuthority, "the usable trust lists name no single province for the credential's issuer")
+		return none, trust.Refuse(
+			trust.UnknownAuthority,
+			"the usable trust lists name no single province for the credential's issuer",
+		)
 	}
 	if r, err = s.storage.create(ctx, r); err != nil {
 		return none, err
@@ -169,7 +172,12 @@ func (s *Service) List(ctx context.Context, who Caller, before trust.Digest) (pa
 }
 
 // Decide stores a step of the issuing authority. Repeating a step has no effect. Refusals: Malformed, NotReady, state.Conflict.
-func (s *Service) Decide(ctx context.Context, who Caller, id trust.Digest, d api.Decision) (o api.Objection, err error) {
+func (s *Service) Decide(
+	ctx context.Context,
+	who Caller,
+	id trust.Digest,
+	d api.Decision,
+) (o api.Objection, err error) {
 	d.Successor = identifier.Canonical(d.Successor)
 	if err := checkDecision(d); err != nil {
 		return o, err
@@ -182,7 +190,12 @@ func (s *Service) Decide(ctx context.Context, who Caller, id trust.Digest, d api
 	return o, err
 }
 
-func (s *Service) decideOnce(ctx context.Context, who Caller, id trust.Digest, d api.Decision) (none api.Objection, _ error) {
+func (s *Service) decideOnce(
+	ctx context.Context,
+	who Caller,
+	id trust.Digest,
+	d api.Decision,
+) (none api.Objection, _ error) {
 	r, err := s.storage.load(ctx, id)
 	switch {
 	case err != nil || !s.issues(who, r):

@@ -24,14 +24,22 @@ func TestWorkingDays(t *testing.T) {
 		want   string
 	}{
 		{"2025-12-29T15:59:59Z", []api.ObjectionState{api.ObjectionFiled}, "2025-12-31"},
-		{"2025-12-29T16:00:00Z", []api.ObjectionState{api.ObjectionFiled}, "2026-01-04"}, // Tuesday in Beijing; due on a working Sunday
+		// Tuesday in Beijing; due on a working Sunday
+		{"2025-12-29T16:00:00Z", []api.ObjectionState{api.ObjectionFiled}, "2026-01-04"},
 		{"2026-01-10T02:00:00Z", []api.ObjectionState{api.ObjectionFiled}, "2026-01-13"},
 		{"2026-01-05T02:00:00Z", []api.ObjectionState{api.ObjectionFiled, api.ObjectionAccepted}, "2026-01-13"},
-		{"2026-01-05T02:00:00Z", []api.ObjectionState{api.ObjectionFiled, api.ObjectionAccepted, api.ObjectionChecking}, "2026-01-20"},
+		{
+			"2026-01-05T02:00:00Z",
+			[]api.ObjectionState{api.ObjectionFiled, api.ObjectionAccepted, api.ObjectionChecking},
+			"2026-01-20",
+		},
 	} {
 		var steps []api.ObjectionStep
 		for i, s := range row.states {
-			steps = append(steps, api.ObjectionStep{State: s, Time: trusttest.Must(trust.ParseTime(row.start)) + trust.Time(i*day)})
+			steps = append(steps, api.ObjectionStep{
+				State: s,
+				Time:  trusttest.Must(trust.ParseTime(row.start)) + trust.Time(i*day),
+			})
 		}
 		if got := c.due(steps).String(); got != row.want+"T15:59:59Z" {
 			t.Errorf("due(%v from %s) = %s, want the end of %s", row.states, row.start, got, row.want)
@@ -54,17 +62,30 @@ func TestSeveralObjectionsShareOneFlag(t *testing.T) {
 	w.want(w.decide(first, uphold), "")
 	w.wantLog("disputed;")
 	w.want(w.decide(second, api.Decision{State: api.ObjectionCorrected, Successor: w.version(2)}), state.Conflict)
-	w.want(w.decide(second, api.Decision{State: api.ObjectionCorrected, Successor: w.version(1), Supersede: true}), trust.Malformed)
+	w.want(
+		w.decide(second, api.Decision{State: api.ObjectionCorrected, Successor: w.version(1), Supersede: true}),
+		trust.Malformed,
+	)
 	w.want(w.decide(second, api.Decision{State: api.ObjectionCorrected, Successor: w.version(2), Supersede: true}), "")
 	w.wantLog("disputed;superseded;settled;")
 
 	late := w.file()
 	w.want(w.decide(late, accept), "")
-	w.want(w.decide(late, api.Decision{State: api.ObjectionCorrected, Successor: w.version(3), Supersede: true}), state.Conflict)
+	w.want(
+		w.decide(late, api.Decision{State: api.ObjectionCorrected, Successor: w.version(3), Supersede: true}),
+		state.Conflict,
+	)
 	w.want(w.decide(late, api.Decision{State: api.ObjectionCorrected, Successor: w.version(2)}), "")
 	w.want(w.away.exchangeAll(t.Context()), "")
 	for _, p := range []*province{w.home, w.away} {
-		for _, text := range []string{hall.Filer, w.claim.Identifier, w.claim.Item, w.claim.Ground, uphold.Note, w.version(2)} {
+		for _, text := range []string{
+			hall.Filer,
+			w.claim.Identifier,
+			w.claim.Item,
+			w.claim.Ground,
+			uphold.Note,
+			w.version(2),
+		} {
 			if found := bytes.Contains(p.commands, []byte(text)); found != (text == hall.Filer) {
 				t.Errorf("%s in the Raft log of %s: %t", text, p.cfg.Own, found)
 			}
@@ -132,9 +153,21 @@ func TestDelivery(t *testing.T) {
 		"no store":           {query.NotProvided, nil, api.ObjectionFiled, api.ObjectionFiled, 1},
 		"store down":         {query.TryLater, nil, api.ObjectionSending, api.ObjectionFiled, 1},
 		"too many guesses":   {query.Limited, nil, api.ObjectionSending, api.ObjectionFiled, 1},
-		"answer lost":        {query.Answered, &query.Answer{Outcome: query.TryLater}, api.ObjectionSending, api.ObjectionFiled, 1},
-		"no steps":           {query.Answered, answer(`{"steps":[]}`), api.ObjectionSending, api.ObjectionFiled, 1},
-		"skipped step":       {query.Answered, answer(`{"steps":[{"state":"checking","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`), api.ObjectionSending, api.ObjectionFiled, 1},
+		"answer lost": {
+			query.Answered,
+			&query.Answer{Outcome: query.TryLater},
+			api.ObjectionSending,
+			api.ObjectionFiled,
+			1,
+		},
+		"no steps": {query.Answered, answer(`{"steps":[]}`), api.ObjectionSending, api.ObjectionFiled, 1},
+		"skipped step": {
+			query.Answered,
+			answer(`{"steps":[{"state":"checking","time":"2027-01-01T00:00:00Z"}],"due":"2027-01-02T00:00:00Z"}`),
+			api.ObjectionSending,
+			api.ObjectionFiled,
+			1,
+		},
 	} {
 		w := newWorld(t)
 		w.stored = row.stored
@@ -154,7 +187,10 @@ func TestDelivery(t *testing.T) {
 func TestOnlyFilerAndIssuerHaveAccess(t *testing.T) {
 	w := newWorld(t)
 	o := w.file()
-	for p, callers := range map[*province][]Caller{w.home: {hall, {Filer: Holders}, {Filer: w.police.Filer}, {"A", "A"}}, w.away: {w.police, {Filer: Holders}}} {
+	for p, callers := range map[*province][]Caller{
+		w.home: {hall, {Filer: Holders}, {Filer: w.police.Filer}, {"A", "A"}},
+		w.away: {w.police, {Filer: Holders}},
+	} {
 		for _, who := range callers {
 			_, reading := p.Find(t.Context(), who, o.ID)
 			_, deciding := p.Decide(t.Context(), who, o.ID, accept)
@@ -169,7 +205,11 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 	w := newWorld(t)
 	w.away.cfg.Settings().Quota = 2
 	file := func(filer, key, ground string) error {
-		_, err := w.away.File(t.Context(), Caller{Filer: filer}, key, api.Complaint{Identifier: w.claim.Identifier, Item: "x", Ground: ground})
+		_, err := w.away.File(t.Context(), Caller{Filer: filer}, key, api.Complaint{
+			Identifier: w.claim.Identifier,
+			Item:       "x",
+			Ground:     ground,
+		})
 		return err
 	}
 	w.want(file("A", "1", strings.Repeat("误", 501)), trust.Malformed)
@@ -179,7 +219,10 @@ func TestQuotasDeadlinesAndExpiry(t *testing.T) {
 	w.want(file("B", "1", "x"), "")
 	w.want(file("C", "1", "x"), state.QuotaUsed)
 	o := w.home.all(w.police)[0]
-	w.want(errors.Join(w.decide(o, api.Decision{State: api.ObjectionRefused, Note: "x"}), w.away.exchangeAll(t.Context())), "")
+	w.want(
+		errors.Join(w.decide(o, api.Decision{State: api.ObjectionRefused, Note: "x"}), w.away.exchangeAll(t.Context())),
+		"",
+	)
 	for _, w.now = range []trust.Time{o.Due, o.Due + 1, o.Due + 180*day} {
 		for side, p := range map[string]*province{sideHome: w.home, sideFiling: w.away} {
 			w.want(p.maintain(t.Context()), "")
@@ -232,7 +275,8 @@ func TestPagesAndKeyRotation(t *testing.T) {
 	w.home.restart([32]byte{2})
 	rest := trusttest.Must(w.home.List(t.Context(), w.police, first.Next))
 	if first.Unreadable != pageSize || len(rest.Objections) != 1 || rest.Objections[0].ID != oldest.ID {
-		t.Errorf("%d unreadable before the rotation, then %+v; want a full page, then the oldest", first.Unreadable, rest)
+		t.Errorf("%d unreadable before the rotation, then %+v; want a full page, then the oldest",
+			first.Unreadable, rest)
 	}
 }
 
@@ -265,7 +309,9 @@ func TestFlagsWaitForAnOfficerAfterARestore(t *testing.T) {
 	o := w.file()
 	w.want(w.decide(o, accept), "")
 	w.wantLog("disputed;")
-	_, err := w.home.AppendOnce(t.Context(), statuslog.DisputeAuthority, "", []statuslog.Event{statuslog.DisputeEvent(w.home.log[0].Subject, false)})
+	_, err := w.home.AppendOnce(t.Context(), statuslog.DisputeAuthority, "", []statuslog.Event{
+		statuslog.DisputeEvent(w.home.log[0].Subject, false),
+	})
 	w.want(err, "")
 	w.now += 10
 	w.view.Loss = &registry.Loss{Finished: w.now}

@@ -38,7 +38,9 @@ func (s *Service) subjects(id string) ([]trust.Subject, error) {
 // before the last recovery changes no flag until an officer takes a step on it.
 func (s *Service) flag(ctx context.Context, records []*record) error {
 	loss := s.cfg.Registry.View().Loss
-	sure := slices.DeleteFunc(slices.Clone(records), func(r *record) bool { return loss != nil && r.Changed < loss.Finished })
+	sure := slices.DeleteFunc(slices.Clone(records), func(r *record) bool {
+		return loss != nil && r.Changed < loss.Finished
+	})
 	disputing := func(r *record) bool { return disputes(r.state()) }
 	disputed := slices.ContainsFunc(records, disputing)
 	events, err := s.missingFlags(records[0].Filing.Claim.Identifier, disputed)
@@ -46,7 +48,8 @@ func (s *Service) flag(ctx context.Context, records []*record) error {
 		return nil
 	}
 	if err == nil && len(events) > 0 {
-		_, err = s.cfg.StatusLog.AppendOnce(ctx, statuslog.DisputeAuthority, "", events) // a repeated flag has no effect
+		// a repeated flag has no effect
+		_, err = s.cfg.StatusLog.AppendOnce(ctx, statuslog.DisputeAuthority, "", events)
 	}
 	for _, r := range records {
 		if err == nil && r.FlagPending {
@@ -94,12 +97,18 @@ func (s *Service) correct(ctx context.Context, r *record, d api.Decision) error 
 	switch link := now.Successor; {
 	case link != nil && link.Province == s.cfg.Own && slices.Contains(successors, link.Subject):
 		return nil
-	case link == nil && now.Status == statuslog.StatusSuperseded && slices.Contains(statement.Lower(d.Successor), identifier.Canonical(id)):
+	case link == nil &&
+		now.Status == statuslog.StatusSuperseded &&
+		slices.Contains(statement.Lower(d.Successor), identifier.Canonical(id)):
 		return nil // stating the successor has superseded it
 	case now.Final:
 		return trust.Refuse(state.Conflict, "the credential is already %s, without this successor", now.Status)
 	case !d.Supersede:
-		return trust.Refuse(state.Conflict, "set supersede, or first log the status superseded with the successor's subject %s", successors[0])
+		return trust.Refuse(
+			state.Conflict,
+			"set supersede, or first log the status superseded with the successor's subject %s",
+			successors[0],
+		)
 	}
 	events, _, err := statement.Expand([]statement.Statement{{
 		Name: id,

@@ -161,7 +161,14 @@ func (s *storage) create(ctx context.Context, r *record) (*record, error) {
 func (s *storage) remove(ctx context.Context, r *record) error { return s.put(ctx, r, nil) }
 
 func (s *storage) put(ctx context.Context, r *record, value []byte) error {
-	o := state.Objection{ID: r.id, Revision: r.revision + 1, From: r.from, Filer: r.filer, Refused: value != nil && r.state() == api.ObjectionRefused, Value: value}
+	o := state.Objection{
+		ID:       r.id,
+		Revision: r.revision + 1,
+		From:     r.from,
+		Filer:    r.filer,
+		Refused:  value != nil && r.state() == api.ObjectionRefused,
+		Value:    value,
+	}
 	err := s.raftState.PutObjection(ctx, &state.PutObjection{Objection: o, Quota: s.quota()})
 	if err == nil {
 		r.revision++

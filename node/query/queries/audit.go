@@ -15,7 +15,13 @@ type auditedHome struct {
 }
 
 func (h auditedHome) Ask(ctx context.Context, q query.Query) query.Answer {
-	e := auditlog.Entry{Action: "query", Request: q.ID, Who: string(q.From), Role: "province", Office: string(q.Authority)}
+	e := auditlog.Entry{
+		Action:  "query",
+		Request: q.ID,
+		Who:     string(q.From),
+		Role:    "province",
+		Office:  string(q.Authority),
+	}
 	asked := q
 	_ = Normalize(&asked) // the home reports the fault
 	e.NoteQuery(&asked)

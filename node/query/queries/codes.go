@@ -52,7 +52,8 @@ func (h *Home) checkPermission(p *Permission) error {
 	if r, ok := errors.AsType[*refusal](checkQuery(&q)); ok {
 		return trust.Refuse(trust.Malformed, "%s", messages[r.reason].en)
 	}
-	if err := identifier.Check(p.Identifier); err != nil { // a local name without its issuer could be another person's licence
+	// a local name without its issuer could be another person's licence
+	if err := identifier.Check(p.Identifier); err != nil {
 		return err
 	}
 	if !needsCode(p.Operation) || p.CopyDays < 0 || p.CopyDays > maxCopyDays {
@@ -79,7 +80,10 @@ func (h *Home) makeCode(p *Permission, expires trust.Time, nonce [16]byte) strin
 }
 
 func (h *Home) codeMAC(head []byte, p *Permission) []byte {
-	sum := h.cfg.digest("code", string(head), p.Identifier, string(p.Province), string(p.Authority), p.Purpose, string(p.Operation))
+	sum := h.cfg.digest(
+		"code", string(head), p.Identifier, string(p.Province), string(p.Authority), p.Purpose,
+		string(p.Operation),
+	)
 	return sum[:codeMAC]
 }
 
@@ -99,13 +103,22 @@ func (h *Home) openCode(q *query.Query, operations ...query.Operation) (code ope
 		return code, errWrongCode
 	}
 	fits := func(op query.Operation) bool {
-		p := Permission{Identifier: q.Identifier, Province: q.From, Authority: q.Authority, Purpose: q.Purpose, Operation: op}
+		p := Permission{
+			Identifier: q.Identifier,
+			Province:   q.From,
+			Authority:  q.Authority,
+			Purpose:    q.Purpose,
+			Operation:  op,
+		}
 		return hmac.Equal(raw[codeHead:], h.codeMAC(raw[:codeHead], &p))
 	}
 	if !fits("") && !slices.ContainsFunc(operations, fits) {
 		return code, errWrongCode
 	}
-	code = openedCode{h.cfg.noteKey(state.SpentCodes, trust.Time(binary.BigEndian.Uint32(raw)), "spent", string(raw)), int(raw[4])}
+	code = openedCode{
+		h.cfg.noteKey(state.SpentCodes, trust.Time(binary.BigEndian.Uint32(raw)), "spent", string(raw)),
+		int(raw[4]),
+	}
 	if h.cfg.Now() > code.key.Expires {
 		return code, errCodeExpired
 	}

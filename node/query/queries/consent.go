@@ -86,13 +86,23 @@ func (h *Home) pollConsent(ctx context.Context, q *query.Query, id string) (quer
 	default:
 		s.State = query.ConsentGranted
 		s.Purpose = p.Purpose
-		s.Grants = []query.ConsentGrant{{Identifier: p.Identifier, HolderCode: h.makeCode(permissionFor(p, d), key.Expires, key.Name)}}
+		s.Grants = []query.ConsentGrant{{
+			Identifier: p.Identifier,
+			HolderCode: h.makeCode(permissionFor(p, d), key.Expires, key.Name),
+		}}
 	}
 	return consentAnswer(s)
 }
 
 func permissionFor(p *api.PendingConsent, d *api.ConsentDecision) *Permission {
-	return &Permission{Identifier: p.Identifier, Province: p.Province, Authority: p.Authority, Purpose: p.Purpose, Operation: p.Operation, CopyDays: d.CopyDays}
+	return &Permission{
+		Identifier: p.Identifier,
+		Province:   p.Province,
+		Authority:  p.Authority,
+		Purpose:    p.Purpose,
+		Operation:  p.Operation,
+		CopyDays:   d.CopyDays,
+	}
 }
 
 // PendingConsents returns up to MaxPending undecided requests, the oldest first. after is empty, or the last ID of the previous page.

@@ -31,7 +31,11 @@ func (c copyChecker) check(ctx context.Context, q *query.Query, file []byte) (er
 	case <-ctx.Done():
 		return errUnavailable
 	}
-	in := verdict.Input{Now: c.cfg.Now(), SubjectKeys: c.cfg.SubjectKeys, Budget: budget.New(verdict.MaxWork, ctx.Done())}
+	in := verdict.Input{
+		Now:         c.cfg.Now(),
+		SubjectKeys: c.cfg.SubjectKeys,
+		Budget:      budget.New(verdict.MaxWork, ctx.Done()),
+	}
 	c.cfg.Registry.Read(func(v *registry.View, s registry.StatusReader) { err = copies.Check(v, s, q, file, in) })
 	switch {
 	case err == nil:

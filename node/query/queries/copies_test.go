@@ -22,12 +22,25 @@ func TestBothNodesCheckCopies(t *testing.T) {
 	police := ofdtest.Holder{Certificate: f.police.Certificate, Key: f.police.Key}
 	forger := ofdtest.NewAuthority(t, f.police.Code).Signer
 	original := func(by ofdtest.Holder, id string) []byte {
-		seal := ofdtest.Seal{Version: 4, Maker: police, Signers: [][]byte{by.Certificate.Raw}, Created: f.now, From: f.now, Until: f.now + 1}
-		return trusttest.Must(trusttest.Must(ofdbuild.Document("ZZBS", id).Seal(seal.Make(t), by.Key, by.Certificate.Raw, f.now)).Zip())
+		seal := ofdtest.Seal{
+			Version: 4,
+			Maker:   police,
+			Signers: [][]byte{by.Certificate.Raw},
+			Created: f.now,
+			From:    f.now,
+			Until:   f.now + 1,
+		}
+		return trusttest.Must(
+			trusttest.Must(ofdbuild.Document("ZZBS", id).Seal(seal.Make(t), by.Key, by.Certificate.Raw, f.now)).Zip(),
+		)
 	}
 	copyOf := func(by ofdtest.Holder, id string) func(query.Query) []byte {
 		return func(q query.Query) []byte {
-			return trusttest.Must(copies.Make(original(by, id), copies.Order{Cause: copies.CauseOf(&q), Now: f.now}, copies.Sealer{Key: by.Key}))
+			return trusttest.Must(copies.Make(
+				original(by, id),
+				copies.Order{Cause: copies.CauseOf(&q), Now: f.now},
+				copies.Sealer{Key: by.Key},
+			))
 		}
 	}
 	asking := f.cfg
@@ -52,7 +65,8 @@ func TestBothNodesCheckCopies(t *testing.T) {
 		for side, node := range map[string]Answerer{"home": f.home, "sender": NewSender(asking, nil, f.store)} {
 			a := node.Ask(t.Context(), f.query(query.Copy))
 			if summary(a) != want || a.Format != format || (a.File != nil) != (name == "good") {
-				t.Errorf("%s, %s: %s with %d bytes of %q, want %s %q", name, side, summary(a), len(a.File), a.Format, want, format)
+				t.Errorf("%s, %s: %s with %d bytes of %q, want %s %q",
+					name, side, summary(a), len(a.File), a.Format, want, format)
 			}
 		}
 	}

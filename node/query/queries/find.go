@@ -14,7 +14,11 @@ import (
 
 // find adds a holder's credentials of one type, from all stores, to the concerns. It returns errNotFound if there are none, and
 // errNotInForce if a store withholds them because of their status. If one store fails, so does find: a part would pass for the whole.
-func (in *inquiry) find(ctx context.Context, credentialType string, holder query.Holder) (all []query.Found, err error) {
+func (in *inquiry) find(
+	ctx context.Context,
+	credentialType string,
+	holder query.Holder,
+) (all []query.Found, err error) {
 	none := errNoStore
 	for _, s := range in.home.storesOf(credentialType) {
 		found, err := in.findInStore(ctx, s, credentialType, holder)
@@ -37,7 +41,12 @@ func (in *inquiry) find(ctx context.Context, credentialType string, holder query
 }
 
 // findInStore asks under each spelling of the number, because a store may keep one licence under the old number and another under the new.
-func (in *inquiry) findInStore(ctx context.Context, s *limitedStore, credentialType string, holder query.Holder) (all []query.Found, none error) {
+func (in *inquiry) findInStore(
+	ctx context.Context,
+	s *limitedStore,
+	credentialType string,
+	holder query.Holder,
+) (all []query.Found, none error) {
 	find := in.findInDialect
 	if s.Adapter != nil {
 		find = in.findInAdapter
@@ -49,11 +58,13 @@ func (in *inquiry) findInStore(ctx context.Context, s *limitedStore, credentialT
 		case err == nil, r == errNotFound:
 		case r == errNotInForce:
 			none = err
-		case i > 0 && refused && r.outcome != query.TryLater && len(in.concerns) == before+len(all): // some stores accept only one spelling
+		case i > 0 && refused && r.outcome != query.TryLater && len(in.concerns) == before+len(all):
+			// some stores accept only one spelling
 		default:
 			return nil, err
 		}
-		if all = append(all, found...); len(all) > 0 && in.q.Operation == query.Identity { // the card in force has the newest number
+		// the card in force has the newest number
+		if all = append(all, found...); len(all) > 0 && in.q.Operation == query.Identity {
 			break
 		}
 	}
@@ -65,7 +76,12 @@ func (in *inquiry) has(id string) bool {
 	return slices.ContainsFunc(in.concerns, func(c loggedCredential) bool { return c.Text() == id })
 }
 
-func (in *inquiry) findInDialect(ctx context.Context, s *limitedStore, credentialType string, holder query.Holder) (all []query.Found, _ error) {
+func (in *inquiry) findInDialect(
+	ctx context.Context,
+	s *limitedStore,
+	credentialType string,
+	holder query.Holder,
+) (all []query.Found, _ error) {
 	a, err := in.askDialect(ctx, s, query.Query{Operation: query.Search, Type: credentialType, Holder: holder})
 	if len(a.Found) == 0 && query.NotInForce(a.Status) {
 		return nil, errNotInForce
@@ -86,7 +102,12 @@ func (in *inquiry) findInDialect(ctx context.Context, s *limitedStore, credentia
 	return all, err
 }
 
-func (in *inquiry) findInAdapter(ctx context.Context, s *limitedStore, credentialType string, holder query.Holder) (all []query.Found, _ error) {
+func (in *inquiry) findInAdapter(
+	ctx context.Context,
+	s *limitedStore,
+	credentialType string,
+	holder query.Holder,
+) (all []query.Found, _ error) {
 	found, err := in.askAdapter(ctx, s, adapter.FindRequest{Type: credentialType, Holder: holder})
 	for _, l := range found {
 		if !names.Finds(holder.Name, l.HeldBy(holder)) || in.has(l.Names()[0]) {

@@ -74,7 +74,12 @@ func newFixture(t testing.TB) *fixture {
 		Own:      guangdong,
 		National: n,
 		Provinces: map[trust.Province]*registry.Province{
-			guangdong: {Code: guangdong, Entry: &p.Entry, List: list.Evaluate(l, &p.Entry, n.Roots).Indexed(), Head: p.NextHead(f.now, nil)},
+			guangdong: {
+				Code:  guangdong,
+				Entry: &p.Entry,
+				List:  list.Evaluate(l, &p.Entry, n.Roots).Indexed(),
+				Head:  p.NextHead(f.now, nil),
+			},
 		},
 	})
 	f.id = trusttest.Must(identifier.NewLicence(cardType, f.police.Code, "A1", 1)).Text()
@@ -91,7 +96,11 @@ func newFixture(t testing.TB) *fixture {
 		f.batch.Drop()
 		db.Close()
 	})
-	services := &config.Services{IdentityType: cardType, OpenTypes: []string{cardType, "11990000000000001G002"}, Rights: []config.Right{rightTo("identity")}}
+	services := &config.Services{
+		IdentityType: cardType,
+		OpenTypes:    []string{cardType, "11990000000000001G002"},
+		Rights:       []config.Right{rightTo("identity")},
+	}
 	f.cfg = Config{
 		Own:         guangdong,
 		Registry:    f,
@@ -151,7 +160,13 @@ func (f *fixture) query(op query.Operation) query.Query {
 
 func (f *fixture) withCode(op query.Operation) query.Query {
 	q := f.query(op)
-	code, _, err := f.home.IssueCode(Permission{Identifier: f.id, Province: shanghai, Authority: hall, Purpose: purpose, Operation: op})
+	code, _, err := f.home.IssueCode(Permission{
+		Identifier: f.id,
+		Province:   shanghai,
+		Authority:  hall,
+		Purpose:    purpose,
+		Operation:  op,
+	})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -168,7 +183,11 @@ func summary(a query.Answer) string {
 func (f *fixture) want(q query.Query, want string) query.Answer {
 	f.Helper()
 	a := f.home.Ask(f.Context(), q)
-	if summary(a) != want || a.ID != q.ID || a.Check() != nil || (a.Fields != nil && q.Operation != query.Info) || (a.Found != nil && q.Operation != query.Search) {
+	if summary(a) != want ||
+		a.ID != q.ID ||
+		a.Check() != nil ||
+		(a.Fields != nil && q.Operation != query.Info) ||
+		(a.Found != nil && q.Operation != query.Search) {
 		f.Errorf("Ask(%s) = %s with %v and %v, want %s", q.Operation, summary(a), a.Fields, a.Found, want)
 	}
 	return a
@@ -179,11 +198,20 @@ func (f *fixture) Read(read func(*registry.View, registry.StatusReader)) { read(
 func (f *fixture) SubjectKey(trust.Digest) *statuslog.SubjectKey         { return f.key }
 func (f *fixture) Linearize(context.Context) error                       { return f.raftErr }
 
-func (f *fixture) Events(_ trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+func (f *fixture) Events(
+	_ trust.Province,
+	authority string,
+	kind statuslog.Kind,
+	s trust.Subject,
+) ([]statuslog.Entry, error) {
 	if f.loggedCredential == 0 || s != f.key.Subject(f.id) || (authority != "" && authority != f.police.Code) {
 		return nil, nil
 	}
-	return []statuslog.Entry{{Authority: f.police.Code, Recorded: f.now, Event: statuslog.Event{Kind: kind, Subject: s, Status: f.loggedCredential, Effective: f.now}}}, nil
+	return []statuslog.Entry{{
+		Authority: f.police.Code,
+		Recorded:  f.now,
+		Event:     statuslog.Event{Kind: kind, Subject: s, Status: f.loggedCredential, Effective: f.now},
+	}}, nil
 }
 
 func (f *fixture) StoreQuery(uses []wire.Use) (int, error) {

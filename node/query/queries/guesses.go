@@ -48,7 +48,10 @@ type guesses struct {
 
 // quotas returns the limit of each counter that q affects, and which of them are about a person or count failed codes. Each asking
 // province has its own, so it cannot lock a person out elsewhere.
-func (g *guesses) quotas(q *query.Query, window trust.Time) (all map[state.NoteKey]int, personal, failures []state.NoteKey) {
+func (g *guesses) quotas(
+	q *query.Query,
+	window trust.Time,
+) (all map[state.NoteKey]int, personal, failures []state.NoteKey) {
 	name := names.Key(q.Holder.Name) // all spellings of a person share the counters
 	group := "misses"
 	about := map[string]string{"name": name, "number": names.NumberKey(q.Holder.Number), "identifier": q.Identifier}
@@ -103,7 +106,8 @@ func (g *guesses) limit(ctx context.Context, q *query.Query, attempt step) (a qu
 	case r == errNotFound, err == nil && (q.Operation == query.Consent || (a.Match != "" && a.Match != query.Same)):
 		missed = keys
 	case refused && r.outcome == query.NotProvided && !slices.Contains(notSetUp, r):
-		missed = personal // GB/T 36906 has no code for "different", so stores invent one; a broken store must not lock out the requester
+		// GB/T 36906 has no code for "different", so stores invent one; a broken store must not lock out the requester
+		missed = personal
 	}
 	r, _ := errors.AsType[*refusal](err)
 	if slices.Contains([]*refusal{errCodeEnded, errCodeSpent, errStoreRefused, errStoreAnswer}, r) {

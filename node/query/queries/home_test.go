@@ -27,9 +27,12 @@ func TestHolderCode(t *testing.T) {
 		change func(*fixture, *query.Query)
 		want   string
 	}{
-		"none":              {func(_ *fixture, q *query.Query) { q.HolderCode = "" }, "code-needed"},
-		"another purpose":   {func(_ *fixture, q *query.Query) { q.Purpose += "二" }, "code-wrong"},
-		"another requester": {func(f *fixture, q *query.Query) { q.Authority = identifier.USCC(f.police.Code) }, "code-wrong"},
+		"none":            {func(_ *fixture, q *query.Query) { q.HolderCode = "" }, "code-needed"},
+		"another purpose": {func(_ *fixture, q *query.Query) { q.Purpose += "二" }, "code-wrong"},
+		"another requester": {
+			func(f *fixture, q *query.Query) { q.Authority = identifier.USCC(f.police.Code) },
+			"code-wrong",
+		},
 		"another province":  {func(_ *fixture, q *query.Query) { q.From = "330000" }, "code-wrong"},
 		"another licence":   {func(f *fixture, q *query.Query) { q.Identifier = f.other }, "code-wrong"},
 		"another operation": {func(_ *fixture, q *query.Query) { q.Operation = query.Copy }, "code-wrong"},
@@ -42,7 +45,8 @@ func TestHolderCode(t *testing.T) {
 		"no leader": {func(f *fixture, _ *query.Query) { f.raftErr = state.ErrNoLeader }, "unavailable"},
 		"no record": {func(f *fixture, _ *query.Query) { f.recordsErr = wire.ErrBusy }, "unavailable"},
 		"from before a restore": {func(f *fixture, _ *query.Query) {
-			f.view.Loss = &registry.Loss{Finished: f.now} // the Raft state does not know, and a query that spends no code never asks it
+			// the Raft state does not know, and a query that spends no code never asks it
+			f.view.Loss = &registry.Loss{Finished: f.now}
 		}, "code-used"},
 		"twice, respelt": {func(f *fixture, q *query.Query) {
 			f.want(*q, "answered active")
@@ -96,7 +100,11 @@ func TestRights(t *testing.T) {
 	f.want(q, "code-needed")
 	f.want(f.query(query.Search), "right-needed")
 
-	f.cfg.Settings().Rights = []config.Right{{Province: "310000", Authority: string(hall), Operations: []string{"info", "search"}}}
+	f.cfg.Settings().Rights = []config.Right{{
+		Province:   "310000",
+		Authority:  string(hall),
+		Operations: []string{"info", "search"},
+	}}
 	f.restart()
 	q.Wanted = []string{fieldName}
 	if a := f.want(q, "answered active"); len(a.Fields) != 1 || a.Fields[fieldName] != name {
@@ -215,7 +223,10 @@ func TestTenThousandGuesses(t *testing.T) {
 }
 
 func TestMissesOfOneRequester(t *testing.T) {
-	for raftErr, want := range map[error][2]string{nil: {"not-found", "too-many-guesses"}, state.ErrNoLeader: {"unavailable", "unavailable"}} {
+	for raftErr, want := range map[error][2]string{
+		nil:               {"not-found", "too-many-guesses"},
+		state.ErrNoLeader: {"unavailable", "unavailable"},
+	} {
 		f := newFixture(t)
 		f.cfg.Settings().MissesPerRequester = 3
 		f.raftErr = raftErr
@@ -288,9 +299,16 @@ func TestConsent(t *testing.T) {
 func TestSenderFindsOneHome(t *testing.T) {
 	f := newFixture(t)
 	f.cfg.Own = shanghai
-	requester := NewSender(f.cfg, answerFunc(func(query.Query) query.Answer { return query.Answer{Reason: "own"} }), f.home)
+	requester := NewSender(f.cfg, answerFunc(func(query.Query) query.Answer {
+		return query.Answer{Reason: "own"}
+	}), f.home)
 	unlisted := trusttest.Must(identifier.NewLicence(cardType, trusttest.AuthorityCode(guangdong, 99), "1", 1)).Text()
-	for id, want := range map[string]string{f.id: "same active", "": "own", unlisted: "home-unknown", "1.2": "bad-identifier"} {
+	for id, want := range map[string]string{
+		f.id:     "same active",
+		"":       "own",
+		unlisted: "home-unknown",
+		"1.2":    "bad-identifier",
+	} {
 		q := query.Query{Operation: query.Compare, Authority: hall, Fields: map[string]string{fieldIdentifier: id}}
 		if got := summary(requester.Ask(t.Context(), q)); got != want {
 			t.Errorf("Ask(%q) = %s, want %s", id, got, want)
@@ -360,7 +378,10 @@ func TestBothNodesCheckACopy(t *testing.T) {
 }
 
 func (f *fixture) makePoliceOverdue() {
-	f.view.Provinces[guangdong].List.HeartbeatIntervals = []list.HeartbeatInterval{{Authority: f.police.Code, Interval: 60}}
+	f.view.Provinces[guangdong].List.HeartbeatIntervals = []list.HeartbeatInterval{{
+		Authority: f.police.Code,
+		Interval:  60,
+	}}
 }
 
 // An identifier with a region code does not name its authority, so any issuer of the type may be the one.
@@ -380,7 +401,12 @@ func TestOverdueRefusedAuthority(t *testing.T) {
 		Own:      guangdong,
 		National: f.view.National,
 		Provinces: map[trust.Province]*registry.Province{
-			guangdong: {Code: guangdong, Entry: p.Entry, List: list.Evaluate(p.List.Evaluated().Document, p.Entry, nil).Indexed(), Head: p.Head},
+			guangdong: {
+				Code:  guangdong,
+				Entry: p.Entry,
+				List:  list.Evaluate(p.List.Evaluated().Document, p.Entry, nil).Indexed(),
+				Head:  p.Head,
+			},
 		},
 	})
 	if f.view.Provinces[guangdong].HasAuthority(f.police.Code) {
@@ -396,10 +422,14 @@ func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 		change       func(*fixture)
 		status, info query.Outcome
 	}{
-		"restarted":  {func(f *fixture) { f.view.CatchingUp = true }, query.TryLater, query.TryLater},
-		"recovering": {func(f *fixture) { f.view.Recovering = &registry.Recovering{Since: f.now} }, query.TryLater, query.TryLater},
-		"stale":      {func(f *fixture) { f.now += 400 }, query.Answered, errUnclear.outcome},
-		"overdue":    {(*fixture).makePoliceOverdue, query.Answered, errUnclear.outcome},
+		"restarted": {func(f *fixture) { f.view.CatchingUp = true }, query.TryLater, query.TryLater},
+		"recovering": {
+			func(f *fixture) { f.view.Recovering = &registry.Recovering{Since: f.now} },
+			query.TryLater,
+			query.TryLater,
+		},
+		"stale":   {func(f *fixture) { f.now += 400 }, query.Answered, errUnclear.outcome},
+		"overdue": {(*fixture).makePoliceOverdue, query.Answered, errUnclear.outcome},
 	} {
 		f := newFixture(t)
 		c.change(f)
@@ -410,7 +440,8 @@ func TestIncompleteOrOldLogVouchesForNothing(t *testing.T) {
 			t.Errorf("%s: copy = %s, want %s", name, summary(sealed), summary(info))
 		}
 		if status.Outcome != c.status || status.Status == active || info.Outcome != c.info || len(info.Fields) > 0 {
-			t.Errorf("%s: status = %s, info = %s with %d fields, want %s and %s without a status or fields", name, summary(status), summary(info), len(info.Fields), c.status, c.info)
+			t.Errorf("%s: status = %s, info = %s with %d fields, want %s and %s without a status or fields",
+				name, summary(status), summary(info), len(info.Fields), c.status, c.info)
 		}
 	}
 }

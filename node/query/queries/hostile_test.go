@@ -62,7 +62,11 @@ func TestEveryRevealedMissCounts(t *testing.T) {
 			if q.Identifier == f.other {
 				return query.Answer{Outcome: query.TryLater}
 			}
-			return query.Answer{Outcome: query.Answered, Match: query.Different, Found: []query.Found{{Identifier: f.id}, {Identifier: f.other}}}
+			return query.Answer{
+				Outcome: query.Answered,
+				Match:   query.Different,
+				Found:   []query.Found{{Identifier: f.id}, {Identifier: f.other}},
+			}
 		}, "cannot-tell"},
 	} {
 		t.Run(what, func(t *testing.T) {
@@ -102,7 +106,10 @@ func TestEndedCredentialHidesNoOther(t *testing.T) {
 
 func TestOnlyAnIssuerRevokes(t *testing.T) {
 	f := newFixture(t)
-	for credentialType, want := range map[string]string{cardType: "answered revoked", "11990000000000001G002": "answered unknown"} {
+	for credentialType, want := range map[string]string{
+		cardType:                "answered revoked",
+		"11990000000000001G002": "answered unknown",
+	} {
 		f.id = trusttest.Must(identifier.NewLicence(credentialType, "440100", "A1", 1)).Text()
 		f.loggedCredential = statuslog.StatusRevoked
 		f.want(f.query(query.Status), want)

@@ -34,7 +34,11 @@ func (in *inquiry) status(ctx context.Context) (query.Answer, error) {
 }
 
 // completed looks c up again with the fields that a store of a dialect has returned, if any. They add its dates and its local number.
-func (in *inquiry) completed(ctx context.Context, c loggedCredential, fields map[string]string) (loggedCredential, error) {
+func (in *inquiry) completed(
+	ctx context.Context,
+	c loggedCredential,
+	fields map[string]string,
+) (loggedCredential, error) {
 	switch {
 	case c.record != nil || len(fields) == 0:
 		return c, nil
@@ -109,7 +113,12 @@ func (in *inquiry) compare(ctx context.Context) (query.Answer, error) {
 		if in.q.Type != "" && in.q.Type != c.Type {
 			return query.Different, "", nil
 		}
-		a, err := in.askStore(ctx, c, query.Query{Operation: query.Compare, Type: c.Type, Holder: in.q.Holder, Fields: in.q.Fields})
+		a, err := in.askStore(ctx, c, query.Query{
+			Operation: query.Compare,
+			Type:      c.Type,
+			Holder:    in.q.Holder,
+			Fields:    in.q.Fields,
+		})
 		if errors.Is(err, errNotFound) {
 			a.Match = query.NoRecord
 			err = nil
@@ -120,7 +129,8 @@ func (in *inquiry) compare(ctx context.Context) (query.Answer, error) {
 		case a.Match == query.Same:
 			c, err = in.completed(ctx, c, a.Fields)
 			return a.Match, c.With(a.Status), err
-		case c.barred() && a.Match != query.Different && in.q.Identifier != "": // some stores deny that a revoked licence exists
+		case c.barred() && a.Match != query.Different && in.q.Identifier != "":
+			// some stores deny that a revoked licence exists
 			return query.CannotTell, c.Status, nil
 		}
 		return a.Match, "", nil
@@ -150,7 +160,11 @@ func (in *inquiry) identity(ctx context.Context) (query.Answer, error) {
 }
 
 // bestMatch compares the named credential, or else the holder's credentials of a type. compare returns a match and a status.
-func (in *inquiry) bestMatch(ctx context.Context, credentialType string, compare func(loggedCredential) (query.Match, string, error)) (query.Answer, error) {
+func (in *inquiry) bestMatch(
+	ctx context.Context,
+	credentialType string,
+	compare func(loggedCredential) (query.Match, string, error),
+) (query.Answer, error) {
 	best := query.Answer{Outcome: query.Answered, Match: query.NoRecord}
 	if in.q.Identifier == "" {
 		holder := query.Holder{Number: in.q.Holder.Number, NumberType: in.q.Holder.NumberType}

@@ -22,14 +22,22 @@ var onPaper = []string{"certificateIssuedDate", "certificateEffectiveDate", "cer
 // released returns what the requester learns about a licence. One that is not in force yields neither fields nor a holder's code.
 func (s *codeQuery) released(c loggedCredential) query.Shown {
 	all := c.record.AllFields()
-	l := query.Shown{Type: c.Type, Authority: c.Issuer, AuthorityName: all[fieldIssuerName], Status: c.With(c.record.Status)}
+	l := query.Shown{
+		Type:          c.Type,
+		Authority:     c.Issuer,
+		AuthorityName: all[fieldIssuerName],
+		Status:        c.With(c.record.Status),
+	}
 	if l.Status == query.Unknown {
 		l.Reason = string(c.Reason)
 	}
 	if l.AuthorityName == "" {
 		l.AuthorityName = listedName(s.cfg.Registry.View().Provinces[s.cfg.Own], c)
 	}
-	face := []credential.Claim{{Name: "certificateTypeName", Value: all["certificateTypeName"]}, {Name: dialect.Title, Value: all[dialect.Title]}}
+	face := []credential.Claim{
+		{Name: "certificateTypeName", Value: all["certificateTypeName"]},
+		{Name: dialect.Title, Value: all[dialect.Title]},
+	}
 	for _, h := range c.record.Holders {
 		face = append(face, credential.Claim{Name: fieldName, Value: strings.TrimSpace(h.Name)})
 	}

@@ -47,7 +47,8 @@ func (s *Sender) sendCode(ctx context.Context, q query.Query) (query.Answer, err
 	}
 	a := s.remote.Ask(ctx, q)
 	shown, err := a.Shown()
-	if err != nil || slices.ContainsFunc(shown, func(l query.Shown) bool { return !speaksFor(v, q.Home, l.Type, l.Authority) }) {
+	if err != nil ||
+		slices.ContainsFunc(shown, func(l query.Shown) bool { return !speaksFor(v, q.Home, l.Type, l.Authority) }) {
 		s.cfg.Logger.Warn("refused the answer about a code", "home", q.Home)
 		return query.Answer{}, errOverreach
 	}
@@ -96,10 +97,16 @@ func (in *inquiry) code(ctx context.Context) (query.Answer, error) {
 
 // open reports whether the requester may learn that the code shows a licence of this type.
 func (s *codeQuery) open(credentialType string) bool {
-	return s.mayCheck(credentialType) || s.allowedByLaw(credentialType, query.Status) || s.opens(s.release.Types, credentialType)
+	return s.mayCheck(credentialType) ||
+		s.allowedByLaw(credentialType, query.Status) ||
+		s.opens(s.release.Types, credentialType)
 }
 
-var errOfState = map[adapter.State]error{adapter.Expired: errCodeEnded, adapter.Used: errCodeSpent, adapter.Unknown: errNotFound}
+var errOfState = map[adapter.State]error{
+	adapter.Expired: errCodeEnded,
+	adapter.Used:    errCodeSpent,
+	adapter.Unknown: errNotFound,
+}
 
 func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 	state, err := s.resolveCode(ctx, s.request.Pattern, s.request.Code)
@@ -109,13 +116,15 @@ func (s *codeQuery) resolve(ctx context.Context) (a query.Answer, err error) {
 	v := s.cfg.Registry.View()
 	named := identifier.Canonical(dialect.IdentifierIn(string(s.request.Code)))
 	s.concerns = slices.DeleteFunc(s.concerns, func(c loggedCredential) bool {
-		return !speaksFor(v, s.cfg.Own, c.Type, c.Issuer) || (named != "" && c.record.Identifier != "" && c.Text() != named)
+		return !speaksFor(v, s.cfg.Own, c.Type, c.Issuer) ||
+			(named != "" && c.record.Identifier != "" && c.Text() != named)
 	})
 	if len(s.concerns) == 0 {
 		return a, errStoreAnswer
 	}
 	open := slices.DeleteFunc(slices.Clone(s.concerns), func(c loggedCredential) bool { return !s.open(c.Type) })
-	if len(open) == 0 && !s.live { // anybody can compute the code, so any other answer would tell who has such a licence
+	// anybody can compute the code, so any other answer would tell who has such a licence
+	if len(open) == 0 && !s.live {
 		return a, errNotFound
 	} else if len(open) == 0 && s.q.Type == "" {
 		return a, errNeedsRight

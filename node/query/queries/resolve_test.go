@@ -42,15 +42,37 @@ type codeFixture struct {
 func newCodeFixture(t *testing.T) *codeFixture {
 	d := &codeFixture{fixture: newFixture(t)}
 	codes := []pattern.Pattern{
-		{ID: "app", Name: "示例码", Start: "https://app.example/", MinLength: 21, MaxLength: 64, Alphabet: pattern.Alphanumeric, Kind: pattern.Live},
-		{ID: "paper", Name: "纸件", Start: "https://paper.example/", MinLength: 23, MaxLength: 200, Alphabet: pattern.ASCII, Kind: pattern.Printed},
+		{
+			ID:        "app",
+			Name:      "示例码",
+			Start:     "https://app.example/",
+			MinLength: 21,
+			MaxLength: 64,
+			Alphabet:  pattern.Alphanumeric,
+			Kind:      pattern.Live,
+		},
+		{
+			ID:        "paper",
+			Name:      "纸件",
+			Start:     "https://paper.example/",
+			MinLength: 23,
+			MaxLength: 200,
+			Alphabet:  pattern.ASCII,
+			Kind:      pattern.Printed,
+		},
 	}
 	d.view.Provinces[guangdong].List.Evaluated().Codes = codes
 	entry := &d.view.National.Provinces[0]
-	entry.CodeStarts = []pattern.Grant{{Start: codes[0].Start, Kind: pattern.Live}, {Start: codes[1].Start, Kind: pattern.Printed}}
+	entry.CodeStarts = []pattern.Grant{
+		{Start: codes[0].Start, Kind: pattern.Live},
+		{Start: codes[1].Start, Kind: pattern.Printed},
+	}
 	d.view.Provinces[guangdong].Entry.Types = []string{"11990000000000001G*"}
 	d.cfg.Registry = d
-	d.cfg.Stores = []Store{{Settings: config.Store{Patterns: []string{"app", "paper"}, AllIdentifiers: true}, Adapter: d}}
+	d.cfg.Stores = []Store{{
+		Settings: config.Store{Patterns: []string{"app", "paper"}, AllIdentifiers: true},
+		Adapter:  d,
+	}}
 	d.show(d.card())
 	d.restart()
 	return d
@@ -63,7 +85,12 @@ func (d *codeFixture) card() adapter.Licence {
 		Type:       cardType,
 		Status:     active,
 		Holders:    []query.Holder{{Name: name, Number: number}},
-		Fields:     map[string]string{"certificateName": "示例证", "certificateNumber": "粤A123456789", "certificateExpiringDate": "2036-01-01", "address": "某路"},
+		Fields: map[string]string{
+			"certificateName":         "示例证",
+			"certificateNumber":       "粤A123456789",
+			"certificateExpiringDate": "2036-01-01",
+			"address":                 "某路",
+		},
 	}
 }
 
@@ -93,7 +120,12 @@ func (d *codeFixture) Find(context.Context, adapter.FindRequest) (adapter.Found,
 
 func (d *codeFixture) Read(read func(*registry.View, registry.StatusReader)) { read(d.view, d) }
 
-func (d *codeFixture) Events(_ trust.Province, _ string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+func (d *codeFixture) Events(
+	_ trust.Province,
+	_ string,
+	kind statuslog.Kind,
+	s trust.Subject,
+) ([]statuslog.Entry, error) {
 	if d.revoked == "" || s != d.key.Subject(d.revoked) {
 		return nil, nil
 	}
@@ -126,10 +158,15 @@ func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
 	d := newCodeFixture(t)
 	q := d.about(liveCode)
 	a := d.home.Ask(t.Context(), q)
-	want := fmt.Sprintf(`{"licences":[{"type":%q,"typeName":"示例证","authority":%q,"authorityName":%q,"status":"active","holder":"示**"}]}`,
-		cardType, d.police.Code, d.view.Provinces[guangdong].List.Evaluated().Anchors[0].Name)
+	want := fmt.Sprintf(
+		`{"licences":[{"type":%q,"typeName":"示例证","authority":%q,"authorityName":%q,"status":"active","holder":"示**"}]}`,
+		cardType,
+		d.police.Code,
+		d.view.Provinces[guangdong].List.Evaluated().Anchors[0].Name,
+	)
 	if string(a.Body) != want || d.calls != 1 || len(d.commands) != 0 {
-		t.Errorf("Ask = %s %s after %d calls and %d bytes to the Raft state, want %s after one call", summary(a), a.Body, d.calls, len(d.commands), want)
+		t.Errorf("Ask = %s %s after %d calls and %d bytes to the Raft state, want %s after one call",
+			summary(a), a.Body, d.calls, len(d.commands), want)
 	}
 	if len(d.uses) != 1 || strings.Join(d.uses[0].Reasons, " ") != "query "+q.ID+" code answered holder-code" {
 		t.Errorf("the records of use = %+v, want one of this query", d.uses)
@@ -138,11 +175,20 @@ func TestACodeReleasesTheStatusAndAMaskedName(t *testing.T) {
 
 func TestWhatTheResolverSays(t *testing.T) {
 	d := newCodeFixture(t)
-	for state, want := range map[adapter.State]string{adapter.Expired: "code-ended", adapter.Used: "code-spent", adapter.Unknown: "not-found", adapter.Good: "bad-store-answer", "": "bad-store-answer"} {
+	for state, want := range map[adapter.State]string{
+		adapter.Expired: "code-ended",
+		adapter.Used:    "code-spent",
+		adapter.Unknown: "not-found",
+		adapter.Good:    "bad-store-answer",
+		"":              "bad-store-answer",
+	} {
 		d.resolution = adapter.Resolution{State: state}
 		d.wantShown(string(state), d.about(liveCode), want)
 	}
-	for failure, want := range map[error]string{adapter.ErrBadAnswer: "bad-store-answer", errors.New("nothing"): "store-unavailable"} {
+	for failure, want := range map[error]string{
+		adapter.ErrBadAnswer:  "bad-store-answer",
+		errors.New("nothing"): "store-unavailable",
+	} {
 		d.failure = failure
 		d.calls = 0
 		d.wantShown(failure.Error(), d.about(liveCode), want)
@@ -178,7 +224,11 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	both := d.card()
 	local := identifier.LocalName(cardType, d.police.Code, "L1")
 	both.LocalNumber = "l1  "
-	d.cfg.Settings().Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"address"}, HolderCode: []string{"info"}}}
+	d.cfg.Settings().Codes = []config.CodeRelease{{
+		Pattern:    "app",
+		Fields:     []string{"address"},
+		HolderCode: []string{"info"},
+	}}
 	d.cfg.Stores[0].Settings.LocalNumbers = true
 	d.restart()
 	d.show(both)
@@ -192,7 +242,10 @@ func TestNoRevocationEscapesThroughACode(t *testing.T) {
 	d.show(d.card())
 	d.wantShown("the local number is omitted", d.about(liveCode), "bad-store-answer")
 
-	d.cfg.Stores = []Store{{Settings: config.Store{LocalNumbers: true}, Adapter: d}, {Settings: config.Store{Patterns: []string{"app"}}, Adapter: d}}
+	d.cfg.Stores = []Store{
+		{Settings: config.Store{LocalNumbers: true}, Adapter: d},
+		{Settings: config.Store{Patterns: []string{"app"}}, Adapter: d},
+	}
 	d.restart()
 	d.kept = []adapter.Licence{both}
 	d.wantShown("another store keeps it", d.about(liveCode), "answered revoked:示**")
@@ -215,7 +268,8 @@ func TestARecordWithoutItsIdentifier(t *testing.T) {
 	d.revoked = d.id
 	d.restart()
 	if v := d.verdictOnCode(); v.Result != verdict.Indeterminate || !v.Has(verdict.IdentifierNotLinked) {
-		t.Errorf("revoked under an identifier that the store omits: %s %v, want %s", v.Result, v.Reasons, verdict.IdentifierNotLinked)
+		t.Errorf("revoked under an identifier that the store omits: %s %v, want %s",
+			v.Result, v.Reasons, verdict.IdentifierNotLinked)
 	}
 	for _, number := range []string{"L1", "C2"} {
 		l := d.local(cardType, d.police.Code)
@@ -232,8 +286,11 @@ func TestTheNodeAppliesARecordsDates(t *testing.T) {
 	d := newCodeFixture(t)
 	today := d.now.Std().In(trust.China).Format(time.DateOnly)
 	for _, c := range [][3]string{
-		{"certificateExpiringDate", "1999-01-01", expired}, {"certificateExpiringDate", today + " 00:00:00", active}, {"certificateExpiringDate", "长期", active},
-		{"certificateExpiringDate", "soon", unknown}, {"certificateEffectiveDate", "2999-01-01", notYetValid},
+		{"certificateExpiringDate", "1999-01-01", expired},
+		{"certificateExpiringDate", today + " 00:00:00", active},
+		{"certificateExpiringDate", "长期", active},
+		{"certificateExpiringDate", "soon", unknown},
+		{"certificateEffectiveDate", "2999-01-01", notYetValid},
 	} {
 		l := d.card()
 		l.Fields[c[0]] = c[1]
@@ -269,8 +326,12 @@ func TestAHomeSpeaksOnlyForItsOwn(t *testing.T) {
 		}
 		d.show(d.local(c.credentialType, c.authority))
 		d.wantShown(fmt.Sprint(c), d.about(liveCode), want)
-		body := trusttest.Must(strictjson.Marshal(query.CodeAnswer{Licences: []query.Shown{{Type: c.credentialType, Authority: c.authority, Status: active}}}))
-		dishonest := answerFunc(func(query.Query) query.Answer { return query.Answer{Outcome: query.Answered, Body: body} })
+		body := trusttest.Must(strictjson.Marshal(query.CodeAnswer{
+			Licences: []query.Shown{{Type: c.credentialType, Authority: c.authority, Status: active}},
+		}))
+		dishonest := answerFunc(func(query.Query) query.Answer {
+			return query.Answer{Outcome: query.Answered, Body: body}
+		})
 		if got := summary(NewSender(requester, nil, dishonest).Ask(t.Context(), d.about(liveCode))); got != relayed {
 			t.Errorf("%v: the requesting node says %s, want %s", c, got, relayed)
 		}
@@ -286,16 +347,24 @@ func TestACodeOfSomebodyElse(t *testing.T) {
 		stored holders
 		want   string
 	}{
-		"the holder":            {own, holders{own}, "same active:示**"},
-		"a co-owner":            {spouse, holders{own, spouse}, "same active:示**、示**"},
-		"halves of two owners":  {query.Holder{Name: name, Number: spouse.Number}, holders{own, spouse}, "different"},
-		"another person":        {own, holders{spouse}, "different"},
-		"a masked name":         {query.Holder{Name: name}, holders{{Name: "示**"}}, "cannot-tell"},
-		"two masked names":      {query.Holder{Name: "示**"}, holders{{Name: "示**"}}, "cannot-tell"},
-		"no number in store":    {own, holders{{Name: name}}, "cannot-tell"},
-		"no type in store":      {query.Holder{Number: "E1234567", NumberType: "414"}, holders{{Name: name, Number: "E1234567"}}, "same active:示**"},
-		"no type stated":        {own, holders{{Name: name, Number: number, NumberType: "118"}}, "same active:示**"},
-		"another kind of paper": {query.Holder{Number: "E1234567", NumberType: "414"}, holders{{Number: "E1234567", NumberType: "114"}}, "different"},
+		"the holder":           {own, holders{own}, "same active:示**"},
+		"a co-owner":           {spouse, holders{own, spouse}, "same active:示**、示**"},
+		"halves of two owners": {query.Holder{Name: name, Number: spouse.Number}, holders{own, spouse}, "different"},
+		"another person":       {own, holders{spouse}, "different"},
+		"a masked name":        {query.Holder{Name: name}, holders{{Name: "示**"}}, "cannot-tell"},
+		"two masked names":     {query.Holder{Name: "示**"}, holders{{Name: "示**"}}, "cannot-tell"},
+		"no number in store":   {own, holders{{Name: name}}, "cannot-tell"},
+		"no type in store": {
+			query.Holder{Number: "E1234567", NumberType: "414"},
+			holders{{Name: name, Number: "E1234567"}},
+			"same active:示**",
+		},
+		"no type stated": {own, holders{{Name: name, Number: number, NumberType: "118"}}, "same active:示**"},
+		"another kind of paper": {
+			query.Holder{Number: "E1234567", NumberType: "414"},
+			holders{{Number: "E1234567", NumberType: "114"}},
+			"different",
+		},
 	} {
 		d := newCodeFixture(t)
 		l := d.card()
@@ -351,7 +420,11 @@ func TestReleasesOfACode(t *testing.T) {
 		t.Errorf("a printed code releases %s, want the expiry and a masked number", got)
 	}
 	for _, id := range []string{"app", "paper"} {
-		d.cfg.Settings().Codes = append(d.cfg.Settings().Codes, config.CodeRelease{Pattern: id, Fields: []string{fieldName}, HolderCode: []string{"info"}})
+		d.cfg.Settings().Codes = append(d.cfg.Settings().Codes, config.CodeRelease{
+			Pattern:    id,
+			Fields:     []string{fieldName},
+			HolderCode: []string{"info"},
+		})
 	}
 	l := release(liveCode, true)
 	if len(l.Fields) != 1 || l.Fields[fieldName] != name || release(printedCode, false).HolderCode != "" {
@@ -440,7 +513,12 @@ func TestAStatusUnderTheBareNumberLeavesDoubt(t *testing.T) {
 }
 
 func TestGuessesAreLimitedHoweverTheResolverRefusesThem(t *testing.T) {
-	for state, failure := range map[adapter.State]error{adapter.Expired: nil, adapter.Used: nil, "refused": adapter.ErrRefused, "HTML": adapter.ErrBadAnswer} {
+	for state, failure := range map[adapter.State]error{
+		adapter.Expired: nil,
+		adapter.Used:    nil,
+		"refused":       adapter.ErrRefused,
+		"HTML":          adapter.ErrBadAnswer,
+	} {
 		d := newCodeFixture(t)
 		d.cfg.Settings().MissesPerRequester = 2
 		d.resolution = adapter.Resolution{State: state}

@@ -21,7 +21,8 @@ func (in *inquiry) checkRight() error {
 		allowed = in.allowedByLaw(in.cfg.Settings().IdentityType, query.Identity)
 	case q.Identifier == "": // a comparison by holder reveals who holds the type
 		allowed = in.mayCheck(q.Type) && in.allowedByLaw(q.Type, query.Search)
-	case in.mayCheck(in.name.Type), q.Operation == query.Status && q.From == in.cfg.Own && q.Authority == HolderPlatform:
+	case in.mayCheck(in.name.Type),
+		q.Operation == query.Status && q.From == in.cfg.Own && q.Authority == HolderPlatform:
 		return nil
 	case q.HolderCode != "": // it allows more, and stays unspent for that query
 		_, err := in.home.openCode(q, query.Info, query.Copy)
@@ -38,7 +39,8 @@ func (in *inquiry) checkRight() error {
 
 // mayCheck reports whether the requester may have a status or a comparison of a type. A right to an answer that reveals more includes it.
 func (in *inquiry) mayCheck(credentialType string) bool {
-	return in.allowedByLaw(credentialType, in.q.Operation, query.Compare, query.Info, query.Copy) || in.opens(in.cfg.Settings().OpenTypes, credentialType)
+	return in.allowedByLaw(credentialType, in.q.Operation, query.Compare, query.Info, query.Copy) ||
+		in.opens(in.cfg.Settings().OpenTypes, credentialType)
 }
 
 // opens reports whether a setting that applies to every requester opens a type. It cannot open a closed one.
@@ -56,8 +58,10 @@ func (in *inquiry) allowedByLaw(credentialType string, operations ...query.Opera
 	wanted := func(op string) bool { return slices.Contains(operations, query.Operation(op)) }
 	amongAll := slices.Contains(operations, query.Identity) || !in.closed(credentialType)
 	for _, r := range in.cfg.Settings().Rights {
-		if (r.Province == "*" || r.Province == string(in.q.From)) && (r.Authority == "*" || r.Authority == string(in.q.Authority)) &&
-			slices.ContainsFunc(r.Operations, wanted) && ((len(r.Types) == 0 && amongAll) || slices.Contains(r.Types, credentialType)) {
+		if (r.Province == "*" || r.Province == string(in.q.From)) &&
+			(r.Authority == "*" || r.Authority == string(in.q.Authority)) &&
+			slices.ContainsFunc(r.Operations, wanted) &&
+			((len(r.Types) == 0 && amongAll) || slices.Contains(r.Types, credentialType)) {
 			in.legalBasis = basisLaw
 			return true
 		}

@@ -14,7 +14,12 @@ func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 	f := newFixture(t)
 	byHolder := f.query(query.Compare)
 	byHolder.Identifier = ""
-	queries := map[string]query.Query{"status": f.query(query.Status), "compare": f.query(query.Compare), "by-holder": byHolder, "identity": f.query(query.Identity)}
+	queries := map[string]query.Query{
+		"status":    f.query(query.Status),
+		"compare":   f.query(query.Compare),
+		"by-holder": byHolder,
+		"identity":  f.query(query.Identity),
+	}
 	for granted, want := range map[string]string{
 		"":               "",
 		"search":         "",
@@ -27,7 +32,10 @@ func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 		"open search":    "status compare by-holder",
 		"compare search": "status compare by-holder",
 	} {
-		*f.cfg.Settings() = config.Services{IdentityType: cardType, Rights: []config.Right{rightTo(strings.Fields(granted)...)}}
+		*f.cfg.Settings() = config.Services{
+			IdentityType: cardType,
+			Rights:       []config.Right{rightTo(strings.Fields(granted)...)},
+		}
 		if strings.Contains(granted, "open") {
 			f.cfg.Settings().OpenTypes = []string{cardType}
 		}
@@ -40,7 +48,8 @@ func TestRightsFollowWhatAnAnswerReveals(t *testing.T) {
 			}
 			allowed := slices.Contains(strings.Fields(want), name)
 			if a := f.home.Ask(t.Context(), q); asked != allowed || (a.Reason == "right-needed") == allowed {
-				t.Errorf("with %q, %s = %s and asks the store: %t, want allowed: %t", granted, name, summary(a), asked, allowed)
+				t.Errorf("with %q, %s = %s and asks the store: %t, want allowed: %t",
+					granted, name, summary(a), asked, allowed)
 			}
 		}
 	}

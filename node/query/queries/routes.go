@@ -183,7 +183,15 @@ func (h *handler) checkIdentity(c *route.Call) error {
 		return err
 	}
 	holder := query.Holder{Name: in.Name, Number: in.Number, NumberType: cmp.Or(in.NumberType, names.CitizenType)}
-	return h.send(c, query.Query{Operation: query.Identity, Home: in.Province, Purpose: in.Purpose, Clerk: in.Clerk, Matter: in.Matter, Case: in.Case, Holder: holder})
+	return h.send(c, query.Query{
+		Operation: query.Identity,
+		Home:      in.Province,
+		Purpose:   in.Purpose,
+		Clerk:     in.Clerk,
+		Matter:    in.Matter,
+		Case:      in.Case,
+		Holder:    holder,
+	})
 }
 
 func (h *handler) send(c *route.Call, q query.Query) error {

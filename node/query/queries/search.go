@@ -97,7 +97,8 @@ func (in *inquiry) heldBy(ctx context.Context, c loggedCredential, mayCall bool)
 	case c.record != nil:
 		return c.record.HeldBy(in.q.Holder), nil
 	}
-	holders := slices.DeleteFunc(holdersIn(a.Fields), func(h query.Holder) bool { // the store has found the number, even if it masks it
+	// the store has found the number, even if it masks it
+	holders := slices.DeleteFunc(holdersIn(a.Fields), func(h query.Holder) bool {
 		return names.CompareNumbers(in.q.Holder.Number, h.Number) == query.Different
 	})
 	return names.HeldBy(query.Holder{Name: in.q.Holder.Name}, holders), nil

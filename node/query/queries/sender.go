@@ -254,7 +254,12 @@ func checkQuery(q *query.Query) error {
 		return errIncomplete
 	case len(q.Authority) > statuslog.MaxAuthorityBytes:
 		return errForm
-	case q.Purpose == "" && (q.Operation == query.Info || q.Operation == query.Copy || q.Operation == query.Identity || q.Operation == query.Code): // the record of use must state it
+	case q.Purpose == "" &&
+		(q.Operation == query.Info ||
+			q.Operation == query.Copy ||
+			q.Operation == query.Identity ||
+			q.Operation == query.Code):
+		// the record of use must state it
 		return errPurpose
 	}
 	return nil

@@ -42,7 +42,11 @@ func TestSpellingsOfAPerson(t *testing.T) {
 	} {
 		f := newFixture(t)
 		f.withLibrary().licences[0].Holders = []query.Holder{{Name: c.storedName, Number: c.storedNumber}}
-		for op, want := range map[query.Operation]string{query.Identity: c.match, query.Compare: c.match, query.Search: c.search} {
+		for op, want := range map[query.Operation]string{
+			query.Identity: c.match,
+			query.Compare:  c.match,
+			query.Search:   c.search,
+		} {
 			q := f.query(op)
 			q.Identifier = ""
 			q.Holder = query.Holder{Name: c.name, Number: c.number}
@@ -79,7 +83,10 @@ func TestSpellingsShareTheLimit(t *testing.T) {
 	f.withLibrary().licences[0].Holders[0].Name = rareName
 	q := f.query(query.Identity)
 	for i := range defaultPerPerson {
-		q.Holder = query.Holder{Name: "刘" + string(rune(0xe000+i)), Number: []string{number, oldNumber, "９９" + oldNumber[2:]}[i%3]}
+		q.Holder = query.Holder{
+			Name:   "刘" + string(rune(0xe000+i)),
+			Number: []string{number, oldNumber, "９９" + oldNumber[2:]}[i%3],
+		}
 		f.want(q, "cannot-tell")
 	}
 	q.Holder.Name = rareName

@@ -36,7 +36,11 @@ func (in *inquiry) concern(ctx context.Context, id string) error {
 // lookUpRecord looks up a checked record under each of its names.
 func (in *inquiry) lookUpRecord(ctx context.Context, l *adapter.Licence) (loggedCredential, error) {
 	s := in.home.storeOf(l.Type, l.Authority)
-	r := verdict.Record{LocalNumber: l.LocalNumber, Fields: l.Fields, Unlinked: l.Identifier == "" && (s == nil || !s.Settings.AllIdentifiers)}
+	r := verdict.Record{
+		LocalNumber: l.LocalNumber,
+		Fields:      l.Fields,
+		Unlinked:    l.Identifier == "" && (s == nil || !s.Settings.AllIdentifiers),
+	}
 	c, err := in.lookUp(ctx, r, l.Names()...)
 	c.record = l
 	return c, err
@@ -66,7 +70,11 @@ func (in *inquiry) lookUp(ctx context.Context, r verdict.Record, names ...string
 			}
 			c.subjects = append(c.subjects, all[0])
 		}
-		c.RecordStatus, err = verdict.InForce(v, store, p, r, verdict.Input{Now: cfg.Now(), SubjectKeys: cfg.SubjectKeys, Budget: budget.New(budget.Second, ctx.Done())})
+		c.RecordStatus, err = verdict.InForce(v, store, p, r, verdict.Input{
+			Now:         cfg.Now(),
+			SubjectKeys: cfg.SubjectKeys,
+			Budget:      budget.New(budget.Second, ctx.Done()),
+		})
 	})
 	return c, err
 }

@@ -37,7 +37,10 @@ type limitedStore struct {
 func limited(stores []Store) (all []*limitedStore) {
 	for _, s := range stores {
 		n := s.Settings.Calls()
-		all = append(all, &limitedStore{s, slots.New(slots.Limits{Shared: n, Most: n, Waiting: maxWaiting, Wait: maxWait})})
+		all = append(all, &limitedStore{
+			s,
+			slots.New(slots.Limits{Shared: n, Most: n, Waiting: maxWaiting, Wait: maxWait}),
+		})
 	}
 	return all
 }
@@ -74,7 +77,8 @@ func (in *inquiry) call(ctx context.Context, s *limitedStore, do func() error) e
 	case errors.Is(err, adapter.ErrNotOffered):
 		return errNoSuchCall
 	case !errors.Is(err, context.Canceled):
-		in.cfg.Logger.Warn("a call to the licence store failed", "store", s.Settings.Name, "operation", in.q.Operation, "error", err)
+		in.cfg.Logger.Warn("a call to the licence store failed",
+			"store", s.Settings.Name, "operation", in.q.Operation, "error", err)
 	}
 	switch {
 	case errors.Is(err, adapter.ErrBadAnswer):
@@ -114,7 +118,11 @@ func (in *inquiry) askDialect(ctx context.Context, s *limitedStore, q query.Quer
 }
 
 // askAdapter returns the checked licences that an adapter finds, without those that another store keeps.
-func (in *inquiry) askAdapter(ctx context.Context, s *limitedStore, r adapter.FindRequest) (_ []adapter.Licence, err error) {
+func (in *inquiry) askAdapter(
+	ctx context.Context,
+	s *limitedStore,
+	r adapter.FindRequest,
+) (_ []adapter.Licence, err error) {
 	var found adapter.Found
 	r.Use = adapter.UseOf(&in.q)
 	err = in.call(ctx, s, func() (err error) {
@@ -126,7 +134,9 @@ func (in *inquiry) askAdapter(ctx context.Context, s *limitedStore, r adapter.Fi
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(found.Licences, func(l adapter.Licence) bool { return in.home.storeOf(l.Type, l.Authority) != s }), nil
+	return slices.DeleteFunc(found.Licences, func(l adapter.Licence) bool {
+		return in.home.storeOf(l.Type, l.Authority) != s
+	}), nil
 }
 
 // recordOf returns an adapter's record of a licence. It returns nil if the licence's store speaks a dialect.
@@ -144,7 +154,9 @@ func (in *inquiry) recordOf(ctx context.Context, n identifier.Name) (*adapter.Li
 		if stores[0].Adapter == nil {
 			return nil, nil
 		}
-	} else if stores = slices.DeleteFunc(stores, func(s *limitedStore) bool { return !s.Settings.LocalNumbers }); len(stores) == 0 {
+	} else if stores = slices.DeleteFunc(stores, func(s *limitedStore) bool {
+		return !s.Settings.LocalNumbers
+	}); len(stores) == 0 {
 		return nil, errNoLocalNumbers
 	}
 	var all []adapter.Licence
@@ -228,7 +240,9 @@ func (in *inquiry) askStore(ctx context.Context, c loggedCredential, q query.Que
 // resolveCode asks the store of a pattern, once, what a code shows. For a good code it adds the licences to the concerns. Each has a
 // record, and c.With(c.record.Status) is its status.
 func (in *inquiry) resolveCode(ctx context.Context, pattern string, code []byte) (adapter.State, error) {
-	i := slices.IndexFunc(in.home.stores, func(s *limitedStore) bool { return slices.Contains(s.Settings.Patterns, pattern) })
+	i := slices.IndexFunc(in.home.stores, func(s *limitedStore) bool {
+		return slices.Contains(s.Settings.Patterns, pattern)
+	})
 	if i < 0 {
 		return "", errNoResolver
 	}

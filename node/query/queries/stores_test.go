@@ -34,10 +34,15 @@ func (s *library) Find(_ context.Context, r adapter.FindRequest) (adapter.Found,
 	if s.before != nil {
 		s.before(r)
 	}
-	return adapter.Found{Licences: slices.DeleteFunc(append([]adapter.Licence{}, s.licences...), func(l adapter.Licence) bool {
-		return !s.careless && (l.Type != r.Type || (r.Identifier != "" && l.Identifier != r.Identifier) || l.HeldBy(r.Holder) == query.Different ||
-			(r.LocalNumber != "" && !strings.EqualFold(strings.TrimSpace(l.LocalNumber), r.LocalNumber)))
-	})}, nil
+	return adapter.Found{
+		Licences: slices.DeleteFunc(append([]adapter.Licence{}, s.licences...), func(l adapter.Licence) bool {
+			return !s.careless &&
+				(l.Type != r.Type ||
+					(r.Identifier != "" && l.Identifier != r.Identifier) ||
+					l.HeldBy(r.Holder) == query.Different ||
+					(r.LocalNumber != "" && !strings.EqualFold(strings.TrimSpace(l.LocalNumber), r.LocalNumber)))
+		}),
+	}, nil
 }
 
 func (s *library) Resolve(context.Context, adapter.ResolveRequest) (adapter.Resolution, error) {
@@ -56,19 +61,41 @@ type revokedUnder struct {
 
 func (r revokedUnder) Read(read func(*registry.View, registry.StatusReader)) { read(r.view, r) }
 
-func (r revokedUnder) Events(_ trust.Province, _ string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+func (r revokedUnder) Events(
+	_ trust.Province,
+	_ string,
+	kind statuslog.Kind,
+	s trust.Subject,
+) ([]statuslog.Entry, error) {
 	if s != r.key.Subject(r.name) {
 		return nil, nil
 	}
-	return []statuslog.Entry{{Authority: r.police.Code, Recorded: r.now, Event: statuslog.Event{Kind: kind, Subject: s, Status: statuslog.StatusRevoked, Effective: r.now}}}, nil
+	return []statuslog.Entry{{
+		Authority: r.police.Code,
+		Recorded:  r.now,
+		Event:     statuslog.Event{Kind: kind, Subject: s, Status: statuslog.StatusRevoked, Effective: r.now},
+	}}, nil
 }
 
 // withLibrary gives the home one store with local numbers. It has a card, and a shared title with the same number.
 func (f *fixture) withLibrary() *library {
 	owner := query.Holder{Name: name, Number: number, NumberType: "111"}
 	s := &library{licences: []adapter.Licence{
-		{Identifier: f.id, LocalNumber: strings.ToLower(localNumber) + "  ", Authority: f.police.Code, Type: cardType, Holders: []query.Holder{owner}, Status: active},
-		{LocalNumber: localNumber, Authority: f.police.Code, Type: titleType, Holders: []query.Holder{{Name: "示例乙", Number: "2"}, owner}, Status: active},
+		{
+			Identifier:  f.id,
+			LocalNumber: strings.ToLower(localNumber) + "  ",
+			Authority:   f.police.Code,
+			Type:        cardType,
+			Holders:     []query.Holder{owner},
+			Status:      active,
+		},
+		{
+			LocalNumber: localNumber,
+			Authority:   f.police.Code,
+			Type:        titleType,
+			Holders:     []query.Holder{{Name: "示例乙", Number: "2"}, owner},
+			Status:      active,
+		},
 	}}
 	f.cfg.Stores = []Store{{Settings: config.Store{LocalNumbers: true, AllIdentifiers: true}, Adapter: s}}
 	f.cfg.Settings().Rights = []config.Right{rightTo("search", "info", "copy", "identity")}
@@ -89,11 +116,22 @@ func TestOneLicenceHasOneStatus(t *testing.T) {
 	local := identifier.LocalName(cardType, f.police.Code, localNumber)
 	bare := s.licences[0]
 	bare.LocalNumber = "" // a resolver that is not the licence's store
-	f.cfg.Stores = append(f.cfg.Stores, Store{Settings: config.Store{Patterns: []string{"app"}}, Adapter: &library{licences: []adapter.Licence{bare}}})
-	for loggedCredential, status := range map[string]string{"": active, f.id: revoked, strings.ToLower(local): revoked} {
+	f.cfg.Stores = append(f.cfg.Stores, Store{
+		Settings: config.Store{Patterns: []string{"app"}},
+		Adapter:  &library{licences: []adapter.Licence{bare}},
+	})
+	for loggedCredential, status := range map[string]string{
+		"":                     active,
+		f.id:                   revoked,
+		strings.ToLower(local): revoked,
+	} {
 		f.cfg.Registry = revokedUnder{f, loggedCredential}
 		f.restart()
-		for _, asked := range []string{f.id, local, identifier.LocalName(cardType, "", " "+strings.ToLower(localNumber))} {
+		for _, asked := range []string{
+			f.id,
+			local,
+			identifier.LocalName(cardType, "", " "+strings.ToLower(localNumber)),
+		} {
 			f.want(f.about(query.Status, asked), "answered "+status)
 			f.want(f.about(query.Info, asked), "answered "+status)
 			f.want(f.about(query.Compare, asked), "same "+status)
@@ -226,7 +264,11 @@ func TestStoresAreChosenByTypeAndAuthority(t *testing.T) {
 	}{
 		{config.Store{Types: []string{titleType}}, "answered active", "no-local-numbers"},
 		{config.Store{Authorities: []string{string(hall)}}, "answered active", "no-local-numbers"},
-		{config.Store{Types: []string{cardType}, Authorities: []string{f.police.Code}}, "answered suspended", "answered suspended"},
+		{
+			config.Store{Types: []string{cardType}, Authorities: []string{f.police.Code}},
+			"answered suspended",
+			"answered suspended",
+		},
 	} {
 		c.first.LocalNumbers = true
 		f.cfg.Stores = []Store{{Settings: c.first, Adapter: s}, dialect}
@@ -250,8 +292,15 @@ func TestMatterAndCaseReachTheStoreAndTheRecord(t *testing.T) {
 	q.Matter = query.Matter{Code: "M1", Name: "示例"}
 	q.Case = strings.Repeat("号", 100)
 	f.want(q, "answered active")
-	if got.Matter != q.Matter || got.Case != q.Case || len(f.uses) != 2 || f.uses[1].Matter != "M1" || f.uses[1].Case != strings.Repeat("号", 42) {
-		t.Errorf("the store got %+v and the records are %+v, want the matter and the case, and a record under each name", got, f.uses)
+	if got.Matter != q.Matter ||
+		got.Case != q.Case ||
+		len(f.uses) != 2 ||
+		f.uses[1].Matter != "M1" ||
+		f.uses[1].Case != strings.Repeat("号", 42) {
+		t.Errorf(
+			"the store got %+v and the records are %+v, want the matter and the case, and a record under each name",
+			got, f.uses,
+		)
 	}
 }
 

@@ -53,7 +53,11 @@ func (c *Relay) answer(ctx context.Context, view *registry.View, request *query.
 	reply, err := c.cfg.Cipher.EncryptAnswer(&a, request, requester)
 	if err != nil {
 		c.cfg.Logger.Warn("an answer cannot be sent", "error", err)
-		return c.cfg.Cipher.EncryptAnswer(&query.Answer{ID: q.ID, Outcome: query.NotProvided, Reason: ReasonUnusableAnswer}, request, requester)
+		return c.cfg.Cipher.EncryptAnswer(
+			&query.Answer{ID: q.ID, Outcome: query.NotProvided, Reason: ReasonUnusableAnswer},
+			request,
+			requester,
+		)
 	}
 	return reply, nil
 }

@@ -144,7 +144,12 @@ func (c *Relay) Ask(ctx context.Context, q query.Query) query.Answer {
 }
 
 // exchange sends a query and opens the answer. The reason applies if there is an error.
-func (c *Relay) exchange(ctx context.Context, request *query.Message, home *list.List, turn uint32) (a query.Answer, reason string, err error) {
+func (c *Relay) exchange(
+	ctx context.Context,
+	request *query.Message,
+	home *list.List,
+	turn uint32,
+) (a query.Answer, reason string, err error) {
 	reply, err := c.cfg.Network.SendQuery(ctx, request, turn)
 	if _, refused := trust.AsRefusal(err); refused {
 		return a, ReasonRefused, err
@@ -156,7 +161,10 @@ func (c *Relay) exchange(ctx context.Context, request *query.Message, home *list
 	return a, ReasonUnusableAnswer, err
 }
 
-var errUnlisted = trust.Refuse(trust.NotReady, "the node lacks the encryption key or the operator key of the own trust list; install its newest bundle")
+var errUnlisted = trust.Refuse(
+	trust.NotReady,
+	"the node lacks the encryption key or the operator key of the own trust list; install its newest bundle",
+)
 
 // lists returns the trust lists of both ends of a query. Expired data is refused, because it may name a stolen key.
 func (c *Relay) lists(view *registry.View, from, to trust.Province) (requester, home *list.List, err error) {
@@ -168,7 +176,8 @@ func (c *Relay) lists(view *registry.View, from, to trust.Province) (requester, 
 		}
 		age := view.Age(code, trust.TimeOf(c.cfg.Clock()))
 		if entry.Status != national.Admitted || age.Freshness > registry.Stale {
-			return nil, nil, trust.Refuse(trust.NotReady, "%s is %s and its data is %s", code, entry.Status, age.Freshness)
+			return nil, nil, trust.Refuse(trust.NotReady, "%s is %s and its data is %s",
+				code, entry.Status, age.Freshness)
 		}
 		both[i] = p.List.WithoutAnchors()
 	}

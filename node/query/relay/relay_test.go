@@ -97,17 +97,42 @@ func TestOutcomes(t *testing.T) {
 			w.relays[sh].Ask(context.Background(), q)
 			time.Sleep(5 * time.Minute)
 		}, query.TryLater, ReasonRefused, 1},
-		"hanging home":            {func() { q.Home = zj }, query.TryLater, ReasonUnreachable, 0},
-		"unknown home":            {func() { q.Home = "650000" }, query.TryLater, ReasonNoList, 0},
-		"suspended home":          {func() { w.view.Provinces[gd].Entry.Status = national.Suspended }, query.TryLater, ReasonNoList, 0},
-		"revoked list keys":       {func() { w.view.Provinces[gd].ListKeysRevoked = true }, query.TryLater, ReasonNoList, 0},
-		"expired lists":           {func() { time.Sleep(1000 * 24 * time.Hour) }, query.TryLater, ReasonNoList, 0},
-		"home lists no key":       {func() { w.view.Provinces[gd].List.Evaluated().EncryptionKey = nil }, query.NotProvided, ReasonNoHomeKey, 0},
-		"requester lacks its key": {func() { w.relays[sh].cfg.Cipher = query.NewCipher(sh, nil) }, query.NotProvided, ReasonNoOwnKey, 0},
-		"home lacks its key":      {func() { w.relays[gd].cfg.Cipher = query.NewCipher(gd, nil) }, query.TryLater, ReasonRefused, 0},
-		"another province":        {func() { w.relays[gd] = w.relays[zj] }, query.TryLater, ReasonRefused, 0},
-		"malformed query":         {func() { q.Operation = "" }, query.Malformed, ReasonMalformed, 0},
-		"malformed answer":        {func() { w.outcome = "yes" }, query.NotProvided, ReasonUnusableAnswer, 1},
+		"hanging home": {func() { q.Home = zj }, query.TryLater, ReasonUnreachable, 0},
+		"unknown home": {func() { q.Home = "650000" }, query.TryLater, ReasonNoList, 0},
+		"suspended home": {
+			func() { w.view.Provinces[gd].Entry.Status = national.Suspended },
+			query.TryLater,
+			ReasonNoList,
+			0,
+		},
+		"revoked list keys": {
+			func() { w.view.Provinces[gd].ListKeysRevoked = true },
+			query.TryLater,
+			ReasonNoList,
+			0,
+		},
+		"expired lists": {func() { time.Sleep(1000 * 24 * time.Hour) }, query.TryLater, ReasonNoList, 0},
+		"home lists no key": {
+			func() { w.view.Provinces[gd].List.Evaluated().EncryptionKey = nil },
+			query.NotProvided,
+			ReasonNoHomeKey,
+			0,
+		},
+		"requester lacks its key": {
+			func() { w.relays[sh].cfg.Cipher = query.NewCipher(sh, nil) },
+			query.NotProvided,
+			ReasonNoOwnKey,
+			0,
+		},
+		"home lacks its key": {
+			func() { w.relays[gd].cfg.Cipher = query.NewCipher(gd, nil) },
+			query.TryLater,
+			ReasonRefused,
+			0,
+		},
+		"another province": {func() { w.relays[gd] = w.relays[zj] }, query.TryLater, ReasonRefused, 0},
+		"malformed query":  {func() { q.Operation = "" }, query.Malformed, ReasonMalformed, 0},
+		"malformed answer": {func() { w.outcome = "yes" }, query.NotProvided, ReasonUnusableAnswer, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w = newWorld()
@@ -115,7 +140,8 @@ func TestOutcomes(t *testing.T) {
 			c.change()
 			a := w.relays[sh].Ask(t.Context(), q)
 			if a.Outcome != c.outcome || a.Reason != c.reason || a.ID != q.ID || w.asked != c.asked {
-				t.Errorf("%s: %+v after %d calls at home, want %s %s after %d", name, a, w.asked, c.outcome, c.reason, c.asked)
+				t.Errorf("%s: %+v after %d calls at home, want %s %s after %d",
+					name, a, w.asked, c.outcome, c.reason, c.asked)
 			}
 		})
 	}
@@ -134,7 +160,8 @@ func TestHangingHomeDelaysNoOther(t *testing.T) {
 		full := c.Ask(t.Context(), newQuery(zj))
 		other := c.Ask(t.Context(), newQuery(gd))
 		if full.Reason != ReasonBusy || other.Outcome != query.Answered || time.Since(start) != 0 {
-			t.Errorf("%+v and %+v after %s of fake time, want busy and answered at once", full, other, time.Since(start))
+			t.Errorf("%+v and %+v after %s of fake time, want busy and answered at once",
+				full, other, time.Since(start))
 		}
 	})
 }

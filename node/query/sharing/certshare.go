@@ -24,11 +24,14 @@ var certShareOperations = map[string]entry{
 	"/certshare/downloadurl":               {otherEndpoint, encrypted(linkByIdentifier)},
 	"/certshare/downloadurlsbyholdercode":  {otherEndpoint, encrypted(linksByHolder)},
 	"/certshare/downloadfile":              {otherEndpoint, downloadFile},
-	"/certshare/verifycertinfo":            {statusEndpoint, encrypted(func(x *exchange) (any, error) { return compare(x, "certData", x.required("certTypeCode")) })},
-	"/certshare/verifyfile":                {statusEndpoint, encrypted(verifyContent)},
-	"/certshare/getcertremarkinfo":         {otherEndpoint, encrypted(dictionary)},
-	"/channelverify/begin/verify":          {otherEndpoint, encrypted(beginConsent)},
-	"/channelverify/current/status":        {otherEndpoint, encrypted(consentStatus)},
+	"/certshare/verifycertinfo": {
+		statusEndpoint,
+		encrypted(func(x *exchange) (any, error) { return compare(x, "certData", x.required("certTypeCode")) }),
+	},
+	"/certshare/verifyfile":         {statusEndpoint, encrypted(verifyContent)},
+	"/certshare/getcertremarkinfo":  {otherEndpoint, encrypted(dictionary)},
+	"/channelverify/begin/verify":   {otherEndpoint, encrypted(beginConsent)},
+	"/channelverify/current/status": {otherEndpoint, encrypted(consentStatus)},
 }
 
 // encrypted encrypts the result of run to the client's key, if it has one.
@@ -75,7 +78,9 @@ func info(x *exchange, q query.Query, id string) (any, error) {
 }
 
 func infoByHolder(x *exchange) (any, error) {
-	return byHolder(x, infoQuery(x), func(_ string, a query.Answer) (any, error) { return dialect.ShortNames(a.Fields), nil })
+	return byHolder(x, infoQuery(x), func(_ string, a query.Answer) (any, error) {
+		return dialect.ShortNames(a.Fields), nil
+	})
 }
 
 func linkByIdentifier(x *exchange) (any, error) {
@@ -102,7 +107,10 @@ func byHolder(x *exchange, q query.Query, item func(id string, a query.Answer) (
 	search.Holder = query.Holder{Number: x.required("holderCode"), NumberType: x.required("holderTypeCode")}
 	all, err := x.ask(search)
 	if err != nil || len(all.Found) > maxByHolder {
-		return nil, cmp.Or(err, refuse(query.NotProvided, "证照过多，请按证照标识查询 too many licences; ask by identifier"))
+		return nil, cmp.Or(
+			err,
+			refuse(query.NotProvided, "证照过多，请按证照标识查询 too many licences; ask by identifier"),
+		)
 	}
 	if number != "" {
 		q.Operation = query.Info

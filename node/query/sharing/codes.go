@@ -63,7 +63,9 @@ func (x *exchange) resolve(q query.Query, code string) (v *verdict.Verdict, inFo
 		return nil, nil, err
 	}
 	if v.Home != nil {
-		inForce = slices.DeleteFunc(slices.Clone(v.Home.Licences), func(l query.Shown) bool { return l.Status != "active" })
+		inForce = slices.DeleteFunc(slices.Clone(v.Home.Licences), func(l query.Shown) bool {
+			return l.Status != "active"
+		})
 	}
 	if len(inForce) > 0 {
 		return v, inForce, nil
@@ -73,7 +75,10 @@ func (x *exchange) resolve(q query.Query, code string) (v *verdict.Verdict, inFo
 	}
 	r := v.Reasons[0]
 	known := cmp.Or(codeRefusals[r.Finding], &refusal{codes: dialect.Outcomes[query.NotProvided]})
-	return v, nil, &refusal{known.codes, fmt.Sprintf("%s %s [%s]", cmp.Or(known.detail, r.ZH), cmp.Or(r.Detail, r.EN), r.Code)}
+	return v, nil, &refusal{
+		known.codes,
+		fmt.Sprintf("%s %s [%s]", cmp.Or(known.detail, r.ZH), cmp.Or(r.Detail, r.EN), r.Code),
+	}
 }
 
 func isProvincialCode(v *verdict.Verdict) bool { return v.Home != nil || v.Candidates != nil }
@@ -146,7 +151,10 @@ func signInByQRCode(x *exchange) (any, error) {
 	case v.Home.Printed:
 		return nil, refuse(query.NotAllowed, "印刷的码不能用于登录 a printed code signs nobody in")
 	case name == "" || number == "" || strings.ContainsAny(name+number, "*＊^"):
-		return nil, refuse(query.NotAllowed, "发证省未提供姓名和号码 the home province does not release the name and number")
+		return nil, refuse(
+			query.NotAllowed,
+			"发证省未提供姓名和号码 the home province does not release the name and number",
+		)
 	case slices.ContainsFunc(v.Home.Licences, other):
 		return nil, refuse(query.NotProvided, "此码对应不止一人 the code stands for more than one person")
 	}

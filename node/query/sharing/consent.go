@@ -41,17 +41,27 @@ func exchangeCode(x *exchange, q query.Query, code string, types []string) (any,
 	if err != nil {
 		return nil, err
 	}
-	s := query.ConsentState{ID: string(v.Home.Province), State: query.ConsentGranted, Expires: x.cfg.Now().Add(linkLifetime), Purpose: q.Purpose}
+	s := query.ConsentState{
+		ID:      string(v.Home.Province),
+		State:   query.ConsentGranted,
+		Expires: x.cfg.Now().Add(linkLifetime),
+		Purpose: q.Purpose,
+	}
 	for _, l := range inForce {
 		if l.HolderCode != "" && slices.Contains(types, l.Type) {
 			s.Grants = append(s.Grants, query.ConsentGrant{Identifier: l.Identifier, HolderCode: l.HolderCode})
 		}
 	}
 	if s.Grants == nil {
-		return nil, refuse(query.NotAllowed, "发证省不凭此码提供这些证照的信息 the home province does not take this code as consent for these types")
+		return nil, refuse(
+			query.NotAllowed,
+			"发证省不凭此码提供这些证照的信息 the home province does not take this code as consent for these types",
+		)
 	}
 	plain, err := json.Marshal(s)
-	return dialect.Object{"trxId": shownPrefix + "-" + base64.RawURLEncoding.EncodeToString(x.links.Encrypt(plain, []byte(shownPrefix)))}, err
+	return dialect.Object{
+		"trxId": shownPrefix + "-" + base64.RawURLEncoding.EncodeToString(x.links.Encrypt(plain, []byte(shownPrefix))),
+	}, err
 }
 
 // openShown reverses exchangeCode. The one-time codes work only for the office that presented the live code.
@@ -86,14 +96,20 @@ func pollConsent(x *exchange) (trust.Province, query.ConsentState, error) {
 	if home == shownPrefix {
 		return openShown(x, id)
 	}
-	s, err := consent(x, query.Query{Operation: query.Consent, Home: trust.Province(home)}, query.ConsentRequest{ID: id})
+	s, err := consent(
+		x,
+		query.Query{Operation: query.Consent, Home: trust.Province(home)},
+		query.ConsentRequest{ID: id},
+	)
 	return trust.Province(home), s, err
 }
 
 func consentStatus(x *exchange) (any, error) {
 	_, s, err := pollConsent(x)
 	const refused = 3
-	return dialect.Object{"verifyStatus": cmp.Or(map[string]int{query.ConsentPending: 1, query.ConsentGranted: 2}[s.State], refused)}, err
+	return dialect.Object{
+		"verifyStatus": cmp.Or(map[string]int{query.ConsentPending: 1, query.ConsentGranted: 2}[s.State], refused),
+	}, err
 }
 
 // infoByConsent spends the holder's codes for one type. The purpose is the one that the holder confirmed.

@@ -88,7 +88,10 @@ func (x *exchange) read(body []byte, charset string) (known bool) {
 // parse sets x.data and returns the head.
 func (x *exchange) parse(body []byte) dialect.Object {
 	if x.r.Method != http.MethodGet {
-		x.in.Note("content-type", !strings.HasPrefix(strings.ToLower(x.r.Header.Get("Content-Type")), "application/json"))
+		x.in.Note(
+			"content-type",
+			!strings.HasPrefix(strings.ToLower(x.r.Header.Get("Content-Type")), "application/json"),
+		)
 		if x.r.Method != http.MethodPost {
 			x.in.Err = errors.New("want POST")
 		}

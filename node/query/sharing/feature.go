@@ -68,7 +68,11 @@ type clusterLinks struct{ registry *consensus.Registry }
 
 // spend returns true once for each link in the whole cluster.
 func (l clusterLinks) spend(ctx context.Context, link [16]byte, expires trust.Time) (bool, error) {
-	err := l.registry.ClaimNote(ctx, state.NoteKey{Space: state.SpentCodes, Expires: expires, Name: link}, []byte(rand.Text()))
+	err := l.registry.ClaimNote(
+		ctx,
+		state.NoteKey{Space: state.SpentCodes, Expires: expires, Name: link},
+		[]byte(rand.Text()),
+	)
 	if r, ok := trust.AsRefusal(err); ok && r.Code == state.Conflict {
 		return false, nil
 	}

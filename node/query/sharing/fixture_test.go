@@ -20,7 +20,9 @@ const (
 	testID   = "1.2.156.3005.2." + testType + ".11990000000000001G.TEST000000000001.001.I"
 )
 
-var placeholders = strings.NewReplacer("$ID", testID, "$TYPE", testType, "$HEAD", `"head":{"accessId":"a","accessToken":"T0"}`, "$N", DefaultPrefix)
+var placeholders = strings.NewReplacer(
+	"$ID", testID, "$TYPE", testType, "$HEAD", `"head":{"accessId":"a","accessToken":"T0"}`, "$N", DefaultPrefix,
+)
 
 // A fixture is a Handler in front of a Sender that records its queries.
 type fixture struct {
@@ -51,7 +53,10 @@ func (f *fixture) Ask(_ context.Context, q query.Query) query.Answer {
 		File:    []byte("copy"),
 		Found:   []query.Found{{Identifier: testID, Name: "示例证"}},
 		Fields:  map[string]string{dialect.Identifier: testID, dialect.Title: "示例证", dialect.Number: "1"},
-		Body:    []byte(`{"id":"c1","state":"granted","purpose":"已确认","grants":[{"identifier":"` + testID + `","holderCode":"K"}]}`),
+		Body: []byte(
+			`{"id":"c1","state":"granted","purpose":"已确认","grants":[{"identifier":"` + testID +
+				`","holderCode":"K"}]}`,
+		),
 	}
 	if err := json.Unmarshal([]byte(f.answer), &a); err != nil {
 		panic(err)

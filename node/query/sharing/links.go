@@ -39,7 +39,16 @@ type ticket struct {
 }
 
 func statusQuery(q query.Query) query.Query {
-	return query.Query{Operation: query.Status, Home: q.Home, Identifier: q.Identifier, Purpose: q.Purpose, Clerk: q.Clerk, HolderCode: q.HolderCode, Matter: q.Matter, Case: q.Case}
+	return query.Query{
+		Operation:  query.Status,
+		Home:       q.Home,
+		Identifier: q.Identifier,
+		Purpose:    q.Purpose,
+		Clerk:      q.Clerk,
+		HolderCode: q.HolderCode,
+		Matter:     q.Matter,
+		Case:       q.Case,
+	}
 }
 
 // checkedLink is like link, but refuses a licence that does not exist or is not in force.
@@ -107,7 +116,11 @@ func (x *exchange) redeem(id string) (query.Query, error) {
 	var t ticket
 	encrypted, badText := base64.RawURLEncoding.DecodeString(id)
 	plain, err := x.links.Decrypt(encrypted, nil)
-	if badText != nil || err != nil || json.Unmarshal(plain, &t) != nil || x.cfg.Now() > t.Expires || !x.useToken(t.Token) {
+	if badText != nil ||
+		err != nil ||
+		json.Unmarshal(plain, &t) != nil ||
+		x.cfg.Now() > t.Expires ||
+		!x.useToken(t.Token) {
 		return query.Query{}, errLink
 	}
 	name := sm3.Sum(encrypted)

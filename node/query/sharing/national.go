@@ -22,7 +22,11 @@ var nationalOperations = map[string]entry{
 
 func search(x *exchange) (any, error) {
 	q := x.query(query.Search)
-	q.Holder = query.Holder{Name: x.text("certificateHolder"), Number: x.required(dialect.HolderNumber), NumberType: x.text(dialect.HolderType)}
+	q.Holder = query.Holder{
+		Name:       x.text("certificateHolder"),
+		Number:     x.required(dialect.HolderNumber),
+		NumberType: x.text(dialect.HolderType),
+	}
 	q.Type = x.required(dialect.TypeCode)
 	a, err := x.ask(q)
 	if err != nil || len(a.Found) == 0 {

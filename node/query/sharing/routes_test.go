@@ -24,7 +24,9 @@ import (
 func TestMain(m *testing.M) { apitest.Main(m) }
 
 func withSharing(c *apitest.Config) {
-	h := sharing.New(sharing.Config{Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" }})
+	h := sharing.New(sharing.Config{
+		Authenticate: func(token string) (sharing.Client, bool) { return sharing.Client{}, token == "T0" },
+	})
 	c.More = func(f *apitest.Front) []route.Route { return sharing.Routes(h, f.Verifying) }
 }
 
@@ -38,12 +40,18 @@ func TestVerifyFileGivesTheSameVerdict(t *testing.T) {
 		string(ofdtest.Document().With("large.bin", apitest.Noise(100<<10)).Zip(t)): "24",
 	} {
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: file}), &v)
+		apitest.Read(t, f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.VerifyPath,
+			Kind:   formats.OFDType,
+			Body:   file,
+		}), &v)
 		want := []string{string(v.Result)}
 		for _, r := range v.Reasons {
 			want = append(want, string(r.Code))
 		}
-		body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`, base64.StdEncoding.EncodeToString([]byte(file)))
+		body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`,
+			base64.StdEncoding.EncodeToString([]byte(file)))
 		for i, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {
 			got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}).Body.String()
 			if !strings.Contains(got, fmt.Sprintf(`%v","result":"%c"`, want, results[i])) {
@@ -58,12 +66,20 @@ func TestVerifyFileNamesAnUnlistedSigner(t *testing.T) {
 	f := w.FrontWith(t, withSharing)
 	key := trusttest.NewKey()
 	name := certs.Template{CommonName: "某局”；[valid]", NotBefore: 1, NotAfter: 2}
-	code := trusttest.Must(qrcode.Encode(qrcode.Claims{Province: "530000", Anchor: "a", Type: "t", Authority: "x", Handle: [16]byte{1}, Issued: 1}, key,
-		[][]byte{trusttest.Must(certs.SelfSigned(rand.Reader, name, key))}))
-	body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`, base64.StdEncoding.EncodeToString([]byte(code)))
+	code := trusttest.Must(qrcode.Encode(
+		qrcode.Claims{Province: "530000", Anchor: "a", Type: "t", Authority: "x", Handle: [16]byte{1}, Issued: 1},
+		key,
+		[][]byte{trusttest.Must(certs.SelfSigned(rand.Reader, name, key))},
+	))
+	body := fmt.Sprintf(`{"data":{"certificate":%q,"content":%[1]q,"contentType":"base64"}}`,
+		base64.StdEncoding.EncodeToString([]byte(code)))
 	for _, path := range []string{"/license/national/verifyfile", "/CertShare/verifyFile"} {
 		got := f.Send(apitest.Request{Method: http.MethodPost, Path: path, Token: "T0", Body: body}).Body.String()
-		for _, want := range []string{"自称签章者为“某局valid”，无人担保；其证书未能链至国家根证书", "请按原有办法核实", `[indeterminate issuer-not-enrolled]","result":"4"`} {
+		for _, want := range []string{
+			"自称签章者为“某局valid”，无人担保；其证书未能链至国家根证书",
+			"请按原有办法核实",
+			`[indeterminate issuer-not-enrolled]","result":"4"`,
+		} {
 			if !strings.Contains(got, want) {
 				t.Errorf("%s: %s, want %s", path, got, want)
 			}
@@ -83,7 +99,12 @@ func TestChangedPDF(t *testing.T) {
 	for _, c := range []struct{ path, kind, body, want string }{
 		{apitest.VerifyPath, formats.PDFType, file, length},
 		{apitest.VerifyPath, "application/json", fmt.Sprintf(`{"credential":%q}`, in64), length},
-		{"/license/national/verifyfile", "", fmt.Sprintf(`{"data":{"certificate":%q}}`, in64), fmt.Sprintf("前 %d 字节 [", len(sealed))},
+		{
+			"/license/national/verifyfile",
+			"",
+			fmt.Sprintf(`{"data":{"certificate":%q}}`, in64),
+			fmt.Sprintf("前 %d 字节 [", len(sealed)),
+		},
 	} {
 		r := apitest.Request{Method: http.MethodPost, Path: c.path, Kind: c.kind, Body: c.body}
 		if c.kind == "" {
@@ -102,11 +123,15 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 	good, _ := apitest.Issue(t, w.Own)
 	const page = `{"head":"<h1>forged</h1><!--","data":%q}`
 	for file, readAs := range map[string]string{ // the media types under which a part is judged
-		fmt.Sprintf(page, good):                           "application/json",
-		fmt.Sprintf(`["%%PDF-1.7 forged",%q]`, good):      "",
-		string(apitest.Must[[]byte](t)(qrcode.PNG(good))): "text/plain image/png application/ofd application/octet-stream",
+		fmt.Sprintf(page, good):                      "application/json",
+		fmt.Sprintf(`["%%PDF-1.7 forged",%q]`, good): "",
+		string(
+			apitest.Must[[]byte](t)(qrcode.PNG(good)),
+		): "text/plain image/png application/ofd application/octet-stream",
 	} {
-		for _, kind := range strings.Fields("text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream") {
+		for _, kind := range strings.Fields(
+			"text/plain text/html image/png message/rfc822 application/json application/ofd application/pdf application/zip application/octet-stream",
+		) {
 			var v verdict.Verdict
 			answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: kind, Body: file})
 			if answer.Code != http.StatusBadRequest {
@@ -118,7 +143,12 @@ func TestFileOfTwoFormatsIsNeverPlainlyValid(t *testing.T) {
 			}
 		}
 		body := fmt.Sprintf(`{"data":{"certificate":%q}}`, base64.StdEncoding.EncodeToString([]byte(file)))
-		got := f.Send(apitest.Request{Method: http.MethodPost, Path: "/license/national/verifyfile", Token: "T0", Body: body}).Body.String()
+		got := f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   "/license/national/verifyfile",
+			Token:  "T0",
+			Body:   body,
+		}).Body.String()
 		if !strings.Contains(got, `[not-read `) && !strings.Contains(got, `[valid part-judged]","result":"4"`) {
 			t.Errorf("verifyfile of %.12q = %s, want that it is not read or undecided", file, got)
 		}
@@ -135,7 +165,11 @@ func TestSharingRefusesInItsDialect(t *testing.T) {
 		padding   int
 		status    string
 	}{{"query", 64 << 10, "4"}, {"verifyfile", 12<<20 - 2, "1"}, {"verifyfile", 12 << 20, "4"}, {"query", 0, "16"}} {
-		w := f.Send(apitest.Request{Method: http.MethodPost, Path: "/license/national/" + c.operation, Body: "{}" + strings.Repeat(" ", c.padding)})
+		w := f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   "/license/national/" + c.operation,
+			Body:   "{}" + strings.Repeat(" ", c.padding),
+		})
 		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), `"status":"`+c.status+`"`) {
 			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
 		}
@@ -157,7 +191,8 @@ func TestHugePDFIsRefusedUnread(t *testing.T) {
 		in.Header.Set("Content-Type", c.kind)
 		f.ServeHTTP(out, in)
 		if !strings.Contains(out.Body.String(), c.want) || body.Len() == 0 {
-			t.Errorf("%s as %s = %s with %d bytes unread, want %s before any is read", c.path, c.kind, out.Body, body.Len(), c.want)
+			t.Errorf("%s as %s = %s with %d bytes unread, want %s before any is read",
+				c.path, c.kind, out.Body, body.Len(), c.want)
 		}
 	}
 }

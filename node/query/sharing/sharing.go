@@ -69,8 +69,10 @@ type Config struct {
 // Resources lends the budgets of a server to one request. An error means "try later", except for an *http.MaxBytesError.
 type Resources struct {
 	ReadBody func(limit int64) ([]byte, error)
-	Verify   func(ctx context.Context, authority string, in verdict.Request) (*verdict.Verdict, error) // nil means not provided
-	Auditor  Auditor                                                                                   // may be nil
+	// nil means not provided
+	Verify func(ctx context.Context, authority string, in verdict.Request) (*verdict.Verdict, error)
+	// may be nil
+	Auditor Auditor
 }
 
 // A Handler serves both dialects. It is safe for concurrent use.
@@ -165,7 +167,9 @@ func (h *Handler) Serves(r *http.Request) bool {
 
 // ServeHTTP serves everything except checks of files and codes.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	h.Serve(w, r, Resources{ReadBody: func(limit int64) ([]byte, error) { return io.ReadAll(http.MaxBytesReader(w, r.Body, limit)) }})
+	h.Serve(w, r, Resources{
+		ReadBody: func(limit int64) ([]byte, error) { return io.ReadAll(http.MaxBytesReader(w, r.Body, limit)) },
+	})
 }
 
 // Serve answers one request. Refusals of operations have the HTTP status 200, as clients expect. A stalled upload has 408.

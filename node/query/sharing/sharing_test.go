@@ -85,7 +85,10 @@ func replay(t *testing.T, input string) (out string) {
 	}
 	out += fmt.Sprintf("\n> %d %s %v", w.Code, strings.TrimSpace(w.Body.String()), f.counted(t))
 	out = regexp.MustCompile(`\?id=[\w-]+`).ReplaceAllString(out, "?id=…")
-	return strings.NewReplacer(testID, "$ID", testType, "$TYPE", `"id":"","time":"1970-01-01T00:00:00Z","from":"",`, "", `"home":"",`, "").Replace(out)
+	return strings.NewReplacer(
+		testID, "$ID", testType, "$TYPE", `"id":"","time":"1970-01-01T00:00:00Z","from":"",`, "", `"home":"",`,
+		"",
+	).Replace(out)
 }
 
 func TestEncryptionUsesTheClientsKey(t *testing.T) {
@@ -95,13 +98,20 @@ func TestEncryptionUsesTheClientsKey(t *testing.T) {
 		return config.RecipientKey(hex.EncodeToString(k.Public().Point()))
 	}
 	for client, key := range map[string]*sm2sig.PrivateKey{"hall": own, "another": common} {
-		f := newFixture(config.Sharing{PublicKey: text(common), ClientKeys: map[string]config.RecipientKey{client: text(own)}})
+		f := newFixture(config.Sharing{
+			PublicKey:  text(common),
+			ClientKeys: map[string]config.RecipientKey{client: text(own)},
+		})
 		for name := range certShareOperations {
 			if strings.HasSuffix(name, "file") {
 				continue
 			}
-			body := f.send("POST", name, `{$HEAD,"data":{"certIdentifier":"$ID","useCause":"c","qrcode":"$ID","certTypeCode":"$TYPE",
-				"holderCode":"9","holderTypeCode":"111","trxId":"-c1","certCodes":["$TYPE"],"certData":{"holder":"甲"}}}`).Body.String()
+			body := f.send(
+				"POST",
+				name,
+				`{$HEAD,"data":{"certIdentifier":"$ID","useCause":"c","qrcode":"$ID","certTypeCode":"$TYPE",
+				"holderCode":"9","holderTypeCode":"111","trxId":"-c1","certCodes":["$TYPE"],"certData":{"holder":"甲"}}}`,
+			).Body.String()
 			m := regexp.MustCompile(`"data":(?:\{"certData":)?"(04[0-9A-F]+)"\}`).FindStringSubmatch(body)
 			if m == nil {
 				t.Fatalf("%s is not sealed: %s", name, body)
@@ -140,7 +150,14 @@ func TestLinks(t *testing.T) {
 		if w = f.send("GET", m.Data.Content, ""); w.Code != c.want || (w.Body.String() == "copy") != (c.want == 200) {
 			t.Errorf("%s: %d %s", name, w.Code, w.Body)
 		}
-		want := query.Query{Operation: query.Copy, Authority: "HALL", Identifier: testID, HolderCode: "K", Purpose: defaultPurpose, Format: "ofd"}
+		want := query.Query{
+			Operation:  query.Copy,
+			Authority:  "HALL",
+			Identifier: testID,
+			HolderCode: "K",
+			Purpose:    defaultPurpose,
+			Format:     "ofd",
+		}
 		if q := f.asked[len(f.asked)-1]; c.want == 200 && !reflect.DeepEqual(q, want) {
 			t.Errorf("%s: asked %+v", name, q)
 		}
@@ -172,14 +189,25 @@ func (first twoLicences) Ask(_ context.Context, q query.Query) query.Answer {
 	if q.Identifier == "OLD" {
 		return query.Answer(first)
 	}
-	return query.Answer{Outcome: query.Answered, Found: []query.Found{{Identifier: "OLD"}, {Identifier: "NEW"}}, Fields: map[string]string{"id": q.Identifier}}
+	return query.Answer{
+		Outcome: query.Answered,
+		Found:   []query.Found{{Identifier: "OLD"}, {Identifier: "NEW"}},
+		Fields:  map[string]string{"id": q.Identifier},
+	}
 }
 
 func TestEndedLicenceHidesNoOther(t *testing.T) {
-	for _, first := range []twoLicences{{Outcome: query.NotFound}, {Outcome: query.NotProvided, Reason: statusUnclear}} {
+	for _, first := range []twoLicences{
+		{Outcome: query.NotFound},
+		{Outcome: query.NotProvided, Reason: statusUnclear},
+	} {
 		f := newFixture(config.Sharing{})
 		f.cfg.Sender = first
-		w := f.send("POST", "/CertShare/queryCertInfoByHolderCode", `{$HEAD,"data":{"holderCode":"99","holderTypeCode":"111","certTypeCode":"T","useCause":"事项"}}`)
+		w := f.send(
+			"POST",
+			"/CertShare/queryCertInfoByHolderCode",
+			`{$HEAD,"data":{"holderCode":"99","holderTypeCode":"111","certTypeCode":"T","useCause":"事项"}}`,
+		)
 		if !strings.Contains(w.Body.String(), `[{"id":"NEW"}]`) {
 			t.Errorf("after %s: %s, want the second licence", first.Outcome, w.Body)
 		}

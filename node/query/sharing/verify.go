@@ -81,7 +81,8 @@ func remarks(v *verdict.Verdict) (text string) {
 	if c := v.Claimed; c != nil {
 		text += claimedRemark(c, v.Reasons[0].Advice)
 	}
-	if c := v.Credential; c != nil && c.Format == pdf.Format && c.Copy == nil && v.Issuer != nil { // it may be a letter of any authority
+	// it may be a letter of any authority
+	if c := v.Credential; c != nil && c.Format == pdf.Format && c.Copy == nil && v.Issuer != nil {
 		text += "；盖章机构：" + v.Issuer.ProvinceZH + " " + v.Issuer.Name
 	}
 	if c := v.Credential; c != nil && c.SealedBytes != 0 {

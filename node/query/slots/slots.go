@@ -124,7 +124,9 @@ func (p *Pool) leave(u *user) {
 	for {
 		var next *user
 		for _, u := range p.users {
-			if len(u.waiting) > 0 && p.mayTake(u) && (next == nil || u.held < next.held || (u.held == next.held && u.served < next.served)) {
+			if len(u.waiting) > 0 &&
+				p.mayTake(u) &&
+				(next == nil || u.held < next.held || (u.held == next.held && u.served < next.served)) {
 				next = u
 			}
 		}

@@ -61,7 +61,8 @@ func (s *Store) callAdapter(ctx context.Context, call string, request, answer an
 	case status != http.StatusOK:
 		return fmt.Errorf("%w: HTTP status %d", adapter.ErrRefused, status)
 	case len(body) > limit || strictjson.Unmarshal(body, answer) != nil:
-		return fmt.Errorf("%w: want at most %d bytes of JSON with only the contract's members", adapter.ErrBadAnswer, limit)
+		return fmt.Errorf("%w: want at most %d bytes of JSON with only the contract's members",
+			adapter.ErrBadAnswer, limit)
 	}
 	return nil
 }

@@ -63,7 +63,12 @@ func (s *Store) licenceIn(member, identifier, status string) decoder {
 }
 
 func (s *Store) queryInfo(ctx context.Context, identifier string) query.Answer {
-	return s.call(ctx, "queryinfo", map[string]string{dialect.Identifier: identifier}, s.licenceIn("certificateData", identifier, ""))
+	return s.call(
+		ctx,
+		"queryinfo",
+		map[string]string{dialect.Identifier: identifier},
+		s.licenceIn("certificateData", identifier, ""),
+	)
 }
 
 func (s *Store) info(ctx context.Context, q *query.Query) query.Answer {
@@ -105,7 +110,8 @@ func (s *Store) compare(ctx context.Context, q *query.Query) (a query.Answer) {
 				a.Status = query.Unknown // the match stands: a failure would reveal it without counting the guess
 			}
 		}
-	} else if a = s.info(ctx, q); a.Fields != nil { // verifyCertInfo takes no identifier, so it might compare another licence
+	} else if a = s.info(ctx, q); a.Fields != nil {
+		// verifyCertInfo takes no identifier, so it might compare another licence
 		a.Fields[dialect.TypeCode] = cmp.Or(a.Fields[dialect.TypeCode], q.Type)
 		a.Match = match(claimed, a.Fields)
 	}
@@ -125,7 +131,8 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 	if a.Match == query.Different && claimed[dialect.HolderName]+claimed[dialect.HolderNumber] != "" {
 		stored := s.queryInfo(ctx, q.Identifier)
 		if stored.Outcome == query.TryLater {
-			return query.Answer{Outcome: query.Answered, Match: query.CannotTell} // a failure would reveal the miss without counting it
+			// a failure would reveal the miss without counting it
+			return query.Answer{Outcome: query.Answered, Match: query.CannotTell}
 		}
 		if holder := respell(claimed, stored.Fields); holder != query.Different {
 			if a = call(); a.Match == "" || (a.Match == query.Same && holder != query.Same) {
@@ -133,7 +140,8 @@ func (s *Store) verify(ctx context.Context, q *query.Query, claimed map[string]s
 			}
 		}
 	}
-	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} { // equal bytes prove nothing if they are masked or lost
+	// equal bytes prove nothing if they are masked or lost
+	for _, field := range []string{dialect.HolderName, dialect.HolderNumber} {
 		value := claimed[field]
 		if a.Match == query.Same && value != "" && dialect.Compare(field, value, value) != query.Same {
 			a.Match = query.CannotTell
@@ -154,7 +162,8 @@ func respell(claimed, stored map[string]string) query.Match {
 			claimed[field] = own
 		}
 	}
-	if len(stored) > 0 && stored[dialect.HolderType] == "" && claimed[dialect.HolderType] != "" { // a missing type agrees
+	// a missing type agrees
+	if len(stored) > 0 && stored[dialect.HolderType] == "" && claimed[dialect.HolderType] != "" {
 		delete(claimed, dialect.HolderType)
 		changed = true
 	}

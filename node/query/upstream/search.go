@@ -55,7 +55,8 @@ func (s *Store) found(r *dialect.Reader, data any, h query.Holder) (a query.Answ
 			return unusable
 		}
 		stored := f[dialect.HolderName]
-		if stored == "" || names.Finds(h.Name, names.HeldBy(query.Holder{Name: h.Name}, []query.Holder{{Name: stored}})) {
+		if stored == "" ||
+			names.Finds(h.Name, names.HeldBy(query.Holder{Name: h.Name}, []query.Holder{{Name: stored}})) {
 			a.Found = append(a.Found, query.Found{Identifier: f[dialect.Identifier], Name: f[dialect.Title]})
 		}
 	}

@@ -53,7 +53,11 @@ func TestStoreThatComparesBytes(t *testing.T) {
 }
 
 func TestCharsetOfAStore(t *testing.T) {
-	for _, c := range []struct{ header, setting, want string }{{"GBK", "", "郑伟"}, {"UTF-8", "gbk", "郑伟"}, {"", "", ""}} {
+	for _, c := range []struct{ header, setting, want string }{
+		{"GBK", "", "郑伟"},
+		{"UTF-8", "gbk", "郑伟"},
+		{"", "", ""},
+	} {
 		s := open(t, "certshare", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json;charset="+c.header)
 			fmt.Fprint(w, `{"head":{"status":0},"data":{"certData":{"zzbs":"ID","czzt":"`+"\xd6\xa3\xce\xb0"+`"}}}`)

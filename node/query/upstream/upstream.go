@@ -130,7 +130,12 @@ var (
 // A decoder turns the data of a good response into an answer. The outcome defaults to "answered".
 type decoder func(r *dialect.Reader, data any) query.Answer
 
-func (s *Store) call(ctx context.Context, operation string, request map[string]string, decode decoder) (a query.Answer) {
+func (s *Store) call(
+	ctx context.Context,
+	operation string,
+	request map[string]string,
+	decode decoder,
+) (a query.Answer) {
 	limit := maxAnswer
 	if strings.EqualFold(operation, "downloadfile") {
 		limit = dialect.MaxFileMessage
@@ -198,7 +203,12 @@ func (s *Store) post(ctx context.Context, operation string, data map[string]stri
 const repeatable = "Idempotency-Key"
 
 func (s *Store) send(ctx context.Context, operation string, header http.Header, body []byte, limit int) (reply, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(s.cfg.Address, "/")+"/"+operation, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(
+		ctx,
+		http.MethodPost,
+		strings.TrimSuffix(s.cfg.Address, "/")+"/"+operation,
+		bytes.NewReader(body),
+	)
 	if err != nil {
 		return reply{}, err
 	}
@@ -225,7 +235,8 @@ func (s *Store) refusal(code dialect.Code) query.Answer {
 		return unreachable
 	}
 	status := s.dialect.StatusOf(dialect.NotInForce, code)
-	if status == "" || code == dialect.BadToken[dialect.CertShare] { // its number means "cancelled" in the other dialect
+	// its number means "cancelled" in the other dialect
+	if status == "" || code == dialect.BadToken[dialect.CertShare] {
 		return refused
 	}
 	return query.Answer{Outcome: query.Answered, Status: status}

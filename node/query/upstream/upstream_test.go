@@ -55,7 +55,12 @@ func newQuery(op query.Operation) query.Query {
 }
 
 func summary(a query.Answer) string {
-	return strings.Join(strings.Fields(fmt.Sprintln(a.Outcome, a.Reason, a.Match, a.Status, a.Fields["certificateIssuedDate"], string(a.File))), " ")
+	return strings.Join(
+		strings.Fields(fmt.Sprintln(
+			a.Outcome, a.Reason, a.Match, a.Status, a.Fields["certificateIssuedDate"], string(a.File),
+		)),
+		" ",
+	)
 }
 
 // oneLicence is a store whose only licence has this status.
@@ -82,7 +87,11 @@ func TestRoundTrip(t *testing.T) {
 				Settings:     config.Sharing{PublicKey: config.RecipientKey(hex.EncodeToString(key.Public().Point()))},
 			}).ServeHTTP)
 			s.key = key
-			want := map[query.Operation]string{query.Status: "answered " + status, query.Info: "answered " + status, query.Copy: "not-allowed not-in-force " + status}
+			want := map[query.Operation]string{
+				query.Status: "answered " + status,
+				query.Info:   "answered " + status,
+				query.Copy:   "not-allowed not-in-force " + status,
+			}
 			if status == "active" {
 				want[query.Search] = "answered"
 				want[query.Compare] = "answered same active"
@@ -123,7 +132,13 @@ func TestOddAndHostileStores(t *testing.T) {
 		{"gbt36906", query.Info, 200, `{"head":{"status":"1","message":"2"}}`, later},
 		{"gbt36906", query.Info, 200, `{"head":{"status":"1","message":"未获得授权"}}`, denied},
 		{"gbt36906", query.Info, 200, good(`{"certificateData":{"ZZBS":"OTHER"}}`), bad},
-		{"gbt36906", query.Info, 200, good(`{"certificateData":{"ZZBS":"ID","ZZBFRQ":1801324800000}}`), "answered 2027-01-31"},
+		{
+			"gbt36906",
+			query.Info,
+			200,
+			good(`{"certificateData":{"ZZBS":"ID","ZZBFRQ":1801324800000}}`),
+			"answered 2027-01-31",
+		},
 		{"gbt36906", query.Compare, 200, `{"data":{"result":"0"}}`, bad},
 		{"gbt36906", query.Compare, 200, good(`{}`), bad},
 		{"gbt36906", query.Compare, 200, good(`{"result":6}`), "answered different"},

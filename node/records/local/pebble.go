@@ -62,7 +62,8 @@ func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *databas
 			_ = s.db.Close()
 		}
 		damaged := dir + DamagedSuffix
-		log.Error("the record store is damaged; moving it aside and starting a new one", "moved_to", fs.PathBase(damaged), "error", err)
+		log.Error("the record store is damaged; moving it aside and starting a new one",
+			"moved_to", fs.PathBase(damaged), "error", err)
 		s.broken.Store(nil)
 		err = errors.Join(fs.RemoveAll(damaged), fs.Rename(dir, damaged), fs.MkdirAll(dir, 0o700), s.open())
 	}
@@ -76,7 +77,9 @@ func openDatabase(files cryptfs.Database, dir string, log *slog.Logger) *databas
 // isSystemError reports whether opening failed because of a lock, disk space or permissions. A missing file counts as damage.
 func isSystemError(err error) bool {
 	var number syscall.Errno
-	return errors.Is(err, ErrNoSpace) || (errors.As(err, &number) && number != syscall.ENOENT) || strings.Contains(err.Error(), "lock held")
+	return errors.Is(err, ErrNoSpace) ||
+		(errors.As(err, &number) && number != syscall.ENOENT) ||
+		strings.Contains(err.Error(), "lock held")
 }
 
 func (s *database) open() (err error) {
@@ -110,7 +113,8 @@ const damagedFile = "DAMAGED"
 
 // corrupted gives the database up. Pebble can neither skip nor compact a damaged block, so deliveries and cleanups would stop there.
 func (s *database) corrupted(info pebble.DataCorruptionInfo) {
-	if f, err := s.fs.Create(s.fs.PathJoin(s.dir, damagedFile), vfs.WriteCategoryUnspecified); err == nil { // or else the next run meets the block
+	// or else the next run meets the block
+	if f, err := s.fs.Create(s.fs.PathJoin(s.dir, damagedFile), vfs.WriteCategoryUnspecified); err == nil {
 		_ = f.Close()
 	}
 	if s.broken.CompareAndSwap(nil, &errBroken) {

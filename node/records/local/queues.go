@@ -44,7 +44,10 @@ func (s *Store) Enqueue(q Queue, uses []wire.Use) error {
 	prefix, _ := q.bounds()
 	return s.commit(pebble.NoSync, func(b *pebble.Batch) (err error) {
 		for some := range slices.Chunk(uses, wire.MaxUses) {
-			key := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(prefix, uint64(some[0].Time)), rand.Uint64())
+			key := binary.BigEndian.AppendUint64(
+				binary.BigEndian.AppendUint64(prefix, uint64(some[0].Time)),
+				rand.Uint64(),
+			)
 			err = cmp.Or(err, put(b, key, some))
 		}
 		return err

@@ -39,7 +39,11 @@ type Usage struct {
 }
 
 func (u Usage) plus(other Usage) Usage {
-	return Usage{Rows: u.Rows + other.Rows, Bytes: u.Bytes + other.Bytes, Oldest: min(cmp.Or(u.Oldest, other.Oldest), other.Oldest)}
+	return Usage{
+		Rows:   u.Rows + other.Rows,
+		Bytes:  u.Bytes + other.Bytes,
+		Oldest: min(cmp.Or(u.Oldest, other.Oldest), other.Oldest),
+	}
 }
 
 func (s *Store) loadUsage() error {
@@ -62,7 +66,10 @@ func (s *Store) Usage() map[Share]Usage {
 }
 
 func partitionKey(p row.Partition) []byte {
-	return binary.BigEndian.AppendUint32(append(make([]byte, 0, 6+row.KeySize), spaceRows, byte(p.Kind)), uint32(p.First))
+	return binary.BigEndian.AppendUint32(
+		append(make([]byte, 0, 6+row.KeySize), spaceRows, byte(p.Kind)),
+		uint32(p.First),
+	)
 }
 
 func rowKey(kind row.Kind, subject trust.Subject, at wire.UsePosition) []byte {
@@ -81,7 +88,8 @@ func (s *Store) Write(kind row.Kind, uses []wire.Use, sender func(*wire.Use) str
 	} else if err := s.checkSpace(); err != nil {
 		return err
 	}
-	slices.SortFunc(uses, func(a, b wire.Use) int { return bytes.Compare(a.Subject[:], b.Subject[:]) }) // Pebble takes sorted keys faster
+	// Pebble takes sorted keys faster
+	slices.SortFunc(uses, func(a, b wire.Use) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	added := map[Share]Usage{}
@@ -142,7 +150,10 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 		}
 		lower := row.KeyAt(r.Subject, newest)
 		upper := row.KeyAt(r.Subject, wire.UsesUntil(r.First.First()-1))
-		it.SetBounds(append(partitionKey(r.Partition), lower[:]...), after(append(partitionKey(r.Partition), upper[:]...)))
+		it.SetBounds(
+			append(partitionKey(r.Partition), lower[:]...),
+			after(append(partitionKey(r.Partition), upper[:]...)),
+		)
 		search.Collect(r, func(yield func(wire.Use, error) bool) {
 			for ok := it.First(); ok && yield(parse(it.Key(), it.Value())); {
 				ok = it.Next()
@@ -220,18 +231,22 @@ func (s *Store) removeGroup(ctx context.Context, r *Removal, from []byte) (next 
 	var damage error
 	kind := r.Partition.Kind
 	examined := 0
-	err := s.scan(from, partitionKey(row.Partition{Kind: kind, First: r.Partition.Last() + 1}), func(key, value []byte) bool {
-		examined++
-		if examined > maxGroup {
-			next = bytes.Clone(key)
-			return false
-		}
-		var u wire.Use
-		if u, damage = parse(key, value); damage == nil && r.Selects(Share{kind, row.DayOf(u.Time), r.Sender(&u)}) {
-			group = append(group, u)
-		}
-		return damage == nil
-	})
+	err := s.scan(
+		from,
+		partitionKey(row.Partition{Kind: kind, First: r.Partition.Last() + 1}),
+		func(key, value []byte) bool {
+			examined++
+			if examined > maxGroup {
+				next = bytes.Clone(key)
+				return false
+			}
+			var u wire.Use
+			if u, damage = parse(key, value); damage == nil && r.Selects(Share{kind, row.DayOf(u.Time), r.Sender(&u)}) {
+				group = append(group, u)
+			}
+			return damage == nil
+		},
+	)
 	if err = cmp.Or(err, damage, ctx.Err()); err == nil && r.Take != nil && len(group) > 0 {
 		err = r.Take(group)
 	}
@@ -253,7 +268,15 @@ func (s *Store) Purge(ctx context.Context) error {
 	}
 	err := s.db.Compact(ctx, []byte{spaceQueues}, []byte{spaceQueues + 1}, false)
 	for p := range s.removed {
-		err = cmp.Or(err, s.db.Compact(ctx, partitionKey(p), append(partitionKey(p), bytes.Repeat([]byte{0xff}, row.KeySize)...), false))
+		err = cmp.Or(
+			err,
+			s.db.Compact(
+				ctx,
+				partitionKey(p),
+				append(partitionKey(p), bytes.Repeat([]byte{0xff}, row.KeySize)...),
+				false,
+			),
+		)
 		if err == nil {
 			delete(s.removed, p)
 		}

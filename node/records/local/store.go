@@ -59,7 +59,8 @@ func Open(files cryptfs.Database, dir string, log *slog.Logger) *Store {
 	// This also works on a full disk, so that a run without a store counts as a crash.
 	s.clean = s.fs.Remove(s.fs.PathJoin(dir, cleanFile)) == nil && store.SyncDir(s.fs, dir) == nil
 	if err := s.loadUsage(); err != nil && s.Err() == nil {
-		log.Error("cannot read the record store; no records of use are kept until a restart", "error", errors.Join(err, s.db.Close()))
+		log.Error("cannot read the record store; no records of use are kept until a restart",
+			"error", errors.Join(err, s.db.Close()))
 		s.broken.Store(&err)
 	}
 	return s
@@ -70,7 +71,8 @@ func (s *Store) Close(clean bool) error {
 	if err := s.close(); err != nil || !clean {
 		return err
 	}
-	if f, err := s.fs.Create(s.fs.PathJoin(s.dir, cleanFile), vfs.WriteCategoryUnspecified); err == nil { // or else the next run names a gap
+	// or else the next run names a gap
+	if f, err := s.fs.Create(s.fs.PathJoin(s.dir, cleanFile), vfs.WriteCategoryUnspecified); err == nil {
 		return cmp.Or(f.Close(), store.SyncDir(s.fs, s.dir))
 	}
 	return nil
@@ -84,7 +86,9 @@ func (s *Store) Sync() error { return s.sync() }
 
 // Save stores v as CBOR under a name. Sync must follow.
 func (s *Store) Save(name string, v any) error {
-	return s.commit(pebble.NoSync, func(b *pebble.Batch) error { return put(b, append([]byte{spaceValues}, name...), v) })
+	return s.commit(pebble.NoSync, func(b *pebble.Batch) error {
+		return put(b, append([]byte{spaceValues}, name...), v)
+	})
 }
 
 // Load reverses Save. It leaves v alone if the name is absent.

@@ -26,7 +26,12 @@ func (s *Store) Find(ctx context.Context, search *row.Search) error {
 			for day := r.First; day <= r.Last; day++ {
 				tags = append(tags, cipher.tag(r.Subject, day))
 			}
-			batch.Queue(`SELECT tag, ciphertext FROM hutong_records WHERE part = $1 AND tag = ANY($2) LIMIT $3`, cipher.part, tags, row.MaxExamined+1).
+			batch.Queue(
+				`SELECT tag, ciphertext FROM hutong_records WHERE part = $1 AND tag = ANY($2) LIMIT $3`,
+				cipher.part,
+				tags,
+				row.MaxExamined+1,
+			).
 				Query(func(rows pgx.Rows) error { return cipher.collect(search, r, rows) })
 		}
 		return tx.SendBatch(ctx, &batch).Close()

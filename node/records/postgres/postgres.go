@@ -49,7 +49,9 @@ const closeWithin = time.Second
 
 var (
 	// ErrAddress is returned for a malformed address. It does not repeat the address, which may have a password.
-	ErrAddress = errors.New("want an address such as postgres://hutong@db.example/records?sslmode=verify-full, and readable files where it names any")
+	ErrAddress = errors.New(
+		"want an address such as postgres://hutong@db.example/records?sslmode=verify-full, and readable files where it names any",
+	)
 	// ErrSchema is returned when the tables are of another version.
 	ErrSchema = errors.New("the database has another version of the schema")
 	// ErrKey is returned when the database belongs to another cluster, or its secret is no longer listed.
@@ -118,7 +120,10 @@ func (s *Store) Close() {
 func (s *Store) Prepare(ctx context.Context) error {
 	return pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
 		var exists bool
-		if err := tx.QueryRow(ctx, `SELECT to_regclass('hutong_records_schema') IS NOT NULL`).Scan(&exists); err != nil {
+		if err := tx.QueryRow(
+			ctx,
+			`SELECT to_regclass('hutong_records_schema') IS NOT NULL`,
+		).Scan(&exists); err != nil {
 			return err
 		}
 		key := make([]byte, 32)
@@ -128,10 +133,17 @@ func (s *Store) Prepare(ctx context.Context) error {
 			key, lacking, err = s.key(ctx, tx)
 		} else { // of two nodes that do this at once, one fails
 			_, _ = rand.Read(key)
-			_, err = tx.Exec(ctx, fmt.Sprintf(`%s; INSERT INTO hutong_records_schema VALUES (%d, '{}')`, schema, schemaVersion))
+			_, err = tx.Exec(
+				ctx,
+				fmt.Sprintf(`%s; INSERT INTO hutong_records_schema VALUES (%d, '{}')`, schema, schemaVersion),
+			)
 		}
 		for i := 0; i < len(lacking) && err == nil; i++ {
-			_, err = tx.Exec(ctx, `UPDATE hutong_records_schema SET keys = array_append(keys, $1)`, lacking[i].Encrypt(key, nil))
+			_, err = tx.Exec(
+				ctx,
+				`UPDATE hutong_records_schema SET keys = array_append(keys, $1)`,
+				lacking[i].Encrypt(key, nil),
+			)
 		}
 		return err
 	})
@@ -184,7 +196,10 @@ func part(p row.Partition) string { return fmt.Sprintf("%c%d", p.Kind, p.First) 
 // partitions returns the partitions that have a table.
 func partitions(ctx context.Context, tx pgx.Tx) (map[row.Partition]bool, error) {
 	var names []string
-	err := tx.QueryRow(ctx, `SELECT array(SELECT relname::text FROM pg_inherits JOIN pg_class ON oid = inhrelid WHERE inhparent = 'hutong_records'::regclass)`).Scan(&names)
+	err := tx.QueryRow(
+		ctx,
+		`SELECT array(SELECT relname::text FROM pg_inherits JOIN pg_class ON oid = inhrelid WHERE inhparent = 'hutong_records'::regclass)`,
+	).Scan(&names)
 	all := map[row.Partition]bool{}
 	for _, name := range names {
 		var p row.Partition
@@ -197,7 +212,11 @@ func partitions(ctx context.Context, tx pgx.Tx) (map[row.Partition]bool, error) 
 
 // Expire drops the partitions whose last second is older than the retention of their kind, both at now and by the database's own clock.
 // It returns those that it dropped.
-func (s *Store) Expire(ctx context.Context, now trust.Time, keep func(row.Kind) time.Duration) (dropped []row.Partition, _ error) {
+func (s *Store) Expire(
+	ctx context.Context,
+	now trust.Time,
+	keep func(row.Kind) time.Duration,
+) (dropped []row.Partition, _ error) {
 	err := s.transact(ctx, func(tx pgx.Tx, _ []byte) error {
 		var theirs time.Time
 		if err := tx.QueryRow(ctx, `SELECT now()`).Scan(&theirs); err != nil {
@@ -206,7 +225,8 @@ func (s *Store) Expire(ctx context.Context, now trust.Time, keep func(row.Kind) 
 		all, err := partitions(ctx, tx)
 		for p := range all {
 			if err == nil && p.Last().Last() < min(now, trust.TimeOf(theirs)).Add(-keep(p.Kind)) {
-				_, err = tx.Exec(ctx, `SET LOCAL lock_timeout = '200ms'; DROP TABLE IF EXISTS `+tablePrefix+part(p)) // queries wait behind it
+				// queries wait behind it
+				_, err = tx.Exec(ctx, `SET LOCAL lock_timeout = '200ms'; DROP TABLE IF EXISTS `+tablePrefix+part(p))
 				dropped = append(dropped, p)
 			}
 		}

@@ -26,7 +26,11 @@ type Writer struct {
 
 // Writes returns how many writes of a writer the database has.
 func (s *Store) Writes(ctx context.Context, writer int64) (writes int64, _ error) {
-	err := s.pool.QueryRow(ctx, `SELECT coalesce(max(writes), 0) FROM hutong_records_writers WHERE writer = $1`, writer).Scan(&writes)
+	err := s.pool.QueryRow(
+		ctx,
+		`SELECT coalesce(max(writes), 0) FROM hutong_records_writers WHERE writer = $1`,
+		writer,
+	).Scan(&writes)
 	return writes, err
 }
 
@@ -34,7 +38,11 @@ func (s *Store) Writes(ctx context.Context, writer int64) (writes int64, _ error
 func (s *Store) Write(ctx context.Context, w Writer, p row.Partition, uses []wire.Use) (writes int64, _ error) {
 	write := func(insert func(context.Context, pgx.Tx, string, pgx.CopyFromSource) error) error {
 		return s.transact(ctx, func(tx pgx.Tx, key []byte) error {
-			err := tx.QueryRow(ctx, `INSERT INTO hutong_records_writers AS w VALUES ($1, 1) ON CONFLICT (writer) DO UPDATE SET writes = w.writes + 1 RETURNING writes`, w.ID).Scan(&writes)
+			err := tx.QueryRow(
+				ctx,
+				`INSERT INTO hutong_records_writers AS w VALUES ($1, 1) ON CONFLICT (writer) DO UPDATE SET writes = w.writes + 1 RETURNING writes`,
+				w.ID,
+			).Scan(&writes)
 			if err != nil {
 				return err
 			} else if writes <= w.Writes {
@@ -45,7 +53,9 @@ func (s *Store) Write(ctx context.Context, w Writer, p row.Partition, uses []wir
 			// a row's rank would reveal the start of its subject
 			cipher := newRowCipher(key, p)
 			order := rand.Perm(len(uses))
-			return insert(ctx, tx, tablePrefix+part(p), pgx.CopyFromSlice(len(uses), func(i int) ([]any, error) { return cipher.columns(&uses[order[i]]), nil }))
+			return insert(ctx, tx, tablePrefix+part(p), pgx.CopyFromSlice(len(uses), func(i int) ([]any, error) {
+				return cipher.columns(&uses[order[i]]), nil
+			}))
 		})
 	}
 	err := write(copyNew)
@@ -61,7 +71,11 @@ func attach(ctx context.Context, tx pgx.Tx, p row.Partition) error {
 	table := tablePrefix + part(p)
 	for _, statement := range []string{
 		`LOCK TABLE ONLY hutong_records IN SHARE UPDATE EXCLUSIVE MODE`,
-		fmt.Sprintf(`CREATE TABLE %[1]s (LIKE hutong_records); ALTER TABLE hutong_records ATTACH PARTITION %[1]s FOR VALUES IN ('%s')`, table, part(p)),
+		fmt.Sprintf(
+			`CREATE TABLE %[1]s (LIKE hutong_records); ALTER TABLE hutong_records ATTACH PARTITION %[1]s FOR VALUES IN ('%s')`,
+			table,
+			part(p),
+		),
 	} {
 		var exists bool
 		if err := tx.QueryRow(ctx, `SELECT to_regclass($1) IS NOT NULL`, table).Scan(&exists); err != nil || exists {

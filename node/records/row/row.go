@@ -39,7 +39,10 @@ func KeyAt(subject trust.Subject, p wire.UsePosition) (k Key) {
 // AppendValue appends what the key of a well-formed record does not contain.
 func AppendValue(b []byte, u *wire.Use) []byte {
 	b = append(b, byte(u.Result))
-	for _, text := range [...]string{u.Requester, u.Authority, string(u.Verifier), string(u.Home), strings.Join(u.Reasons, " "), u.Matter, u.Case, u.Purpose} {
+	for _, text := range [...]string{
+		u.Requester, u.Authority, string(u.Verifier), string(u.Home), strings.Join(u.Reasons, " "), u.Matter,
+		u.Case, u.Purpose,
+	} {
 		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 	}
 	return b

@@ -81,7 +81,9 @@ func (s *Search) Collect(r Range, rows iter.Seq2[wire.Use, error]) {
 			s.Gaps = append(s.Gaps, u)
 		} else if u.Time < s.from(r.Partition.Kind) || matches == q.Limit {
 			break
-		} else if u.Home == q.Home && (q.Authority == "" || u.Authority == q.Authority) && u.Position().Compare(q.Before) < 0 {
+		} else if u.Home == q.Home &&
+			(q.Authority == "" || u.Authority == q.Authority) &&
+			u.Position().Compare(q.Before) < 0 {
 			s.Uses = append(s.Uses, u)
 			matches = matches + 1
 		}

@@ -18,7 +18,11 @@ func TestManyTokens(t *testing.T) {
 	add := func(n int) {
 		for range n {
 			_, digest := NewToken()
-			file.Tokens = append(file.Tokens, Principal{Name: fmt.Sprintf("t%05d", len(file.Tokens)), Authority: "11310000000013127D", Digest: digest.String()})
+			file.Tokens = append(file.Tokens, Principal{
+				Name:      fmt.Sprintf("t%05d", len(file.Tokens)),
+				Authority: "11310000000013127D",
+				Digest:    digest.String(),
+			})
 		}
 	}
 	add(1000)

@@ -67,9 +67,11 @@ func TestTokensThatCannotBeRead(t *testing.T) {
 	must(AddToken(path, "second", "B"))
 	good := must(os.ReadFile(path))
 	for name, spoil := range map[string]func() error{
-		"cut off between two tokens": func() error { return os.WriteFile(path, good[:bytes.Index(good, []byte("- name: second"))], 0o600) },
-		"cut off in a token":         func() error { return os.WriteFile(path, good[:len(good)-30], 0o600) },
-		"empty":                      func() error { return os.WriteFile(path, nil, 0o600) },
+		"cut off between two tokens": func() error {
+			return os.WriteFile(path, good[:bytes.Index(good, []byte("- name: second"))], 0o600)
+		},
+		"cut off in a token": func() error { return os.WriteFile(path, good[:len(good)-30], 0o600) },
+		"empty":              func() error { return os.WriteFile(path, nil, 0o600) },
 		"a typo": func() error {
 			return os.WriteFile(path, bytes.Replace(good, []byte("name:"), []byte("nam:"), 1), 0o600)
 		},
@@ -162,7 +164,11 @@ func TestAddressFilterIPv6(t *testing.T) {
 			}
 		}
 		if in != 3 || len(g.clients) != 1 {
-			t.Errorf("%d of 1000 requests from as many addresses of one network came in, %d are counted; want the burst of 3, and 1", in, len(g.clients))
+			t.Errorf(
+				"%d of 1000 requests from as many addresses of one network came in, %d are counted; want the burst of 3, and 1",
+				in,
+				len(g.clients),
+			)
 		}
 		for _, c := range []struct {
 			addr string
@@ -176,7 +182,13 @@ func TestAddressFilterIPv6(t *testing.T) {
 }
 
 func TestBearerToken(t *testing.T) {
-	for header, want := range map[string]string{"Bearer x": "x", "bearer  y": "y", "Basic x": "", "": "", "Bearer": ""} {
+	for header, want := range map[string]string{
+		"Bearer x":  "x",
+		"bearer  y": "y",
+		"Basic x":   "",
+		"":          "",
+		"Bearer":    "",
+	} {
 		if got := BearerToken(header); got != want {
 			t.Errorf("BearerToken(%q) = %q, want %q", header, got, want)
 		}

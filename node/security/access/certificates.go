@@ -79,9 +79,11 @@ func Enrol(path string, who Principal, c *certs.Certificate) error {
 	}
 	for _, p := range file.Tokens {
 		switch {
-		case p.Digest == who.Digest, p.Name != who.Name && p.enrolled != nil && p.enrolled.SigningKey() == c.SigningKey():
+		case p.Digest == who.Digest,
+			p.Name != who.Name && p.enrolled != nil && p.enrolled.SigningKey() == c.SigningKey():
 			return fmt.Errorf("this certificate or its key is already enrolled as %q", p.Name)
-		case p.Name == who.Name && (cmp.Or(p.Role, RoleAuthority) != cmp.Or(who.Role, RoleAuthority) || p.Requester() != who.Requester()):
+		case p.Name == who.Name &&
+			(cmp.Or(p.Role, RoleAuthority) != cmp.Or(who.Role, RoleAuthority) || p.Requester() != who.Requester()):
 			return fmt.Errorf("%q has another role or authority; choose another name", p.Name)
 		}
 	}

@@ -52,7 +52,10 @@ func readTokens(path string) (*tokenFile, error) {
 	}
 	data = bytes.ReplaceAll(bytes.TrimPrefix(data, []byte("\ufeff")), []byte("\r\n"), []byte("\n")) // saved on Windows
 	if text := bytes.TrimSpace(data); !bytes.HasSuffix(text, []byte(endMarker)) && string(text) != noTokens {
-		return nil, fmt.Errorf("reading the access tokens in %s: the last line is not `...`, so the file was cut off; restore it, or add that line", path)
+		return nil, fmt.Errorf(
+			"reading the access tokens in %s: the last line is not `...`, so the file was cut off; restore it, or add that line",
+			path,
+		)
 	}
 	var file tokenFile
 	dec := yaml.NewDecoder(bytes.NewReader(data), yaml.Strict())

@@ -17,7 +17,8 @@ type Grant struct {
 
 // Valid reports whether g names a group and has exactly the fields that its role requires.
 func (g Grant) Valid() bool {
-	return g.Group != "" && ((g.Role == RoleOperator && g.Authority == "") || (g.Role == RoleAuthority && g.Authority != ""))
+	return g.Group != "" &&
+		((g.Role == RoleOperator && g.Authority == "") || (g.Role == RoleAuthority && g.Authority != ""))
 }
 
 // ChooseGrant considers the grants for groups. It returns the first with preferredRole, or else the first, or else ErrNoGrant.

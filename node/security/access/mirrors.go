@@ -45,7 +45,11 @@ func (p Principal) CheckMirror() error {
 
 func plainURL(text string) bool {
 	u, err := url.Parse(text)
-	return err == nil && len(text) <= maxAddress && (u.Scheme == "https" || u.Scheme == "http") && u.Hostname() != "" && u.User == nil &&
+	return err == nil &&
+		len(text) <= maxAddress &&
+		(u.Scheme == "https" || u.Scheme == "http") &&
+		u.Hostname() != "" &&
+		u.User == nil &&
 		!strings.ContainsAny(text, "?# ")
 }
 

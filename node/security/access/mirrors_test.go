@@ -19,8 +19,11 @@ func TestMirrorEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, bad := range []Principal{
-		{Name: "suzhou", Region: "320500"}, {Name: "Wu Xi", Region: "320200"}, {Name: "wuxi", Region: "3202"},
-		{Name: "wuxi", Region: "320200", Address: "wuxi.example"}, {Name: "wuxi", Region: "320200", Address: "https://a:b@wuxi.example"},
+		{Name: "suzhou", Region: "320500"},
+		{Name: "Wu Xi", Region: "320200"},
+		{Name: "wuxi", Region: "3202"},
+		{Name: "wuxi", Region: "320200", Address: "wuxi.example"},
+		{Name: "wuxi", Region: "320200", Address: "https://a:b@wuxi.example"},
 	} {
 		if _, err := add(bad); err == nil {
 			t.Errorf("Add(%+v) = nil, want an error", bad)
@@ -34,7 +37,13 @@ func TestMirrorEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	p, err := tokens.Principal(token)
-	if err != nil || !p.Mirror() || !p.Machine || p.SubjectKeys || p.Requester() != "" || p.Address != "https://suzhou.example" || len(tokens.Mirrors()) != 1 {
+	if err != nil ||
+		!p.Mirror() ||
+		!p.Machine ||
+		p.SubjectKeys ||
+		p.Requester() != "" ||
+		p.Address != "https://suzhou.example" ||
+		len(tokens.Mirrors()) != 1 {
 		t.Errorf("Principal = %+v, %v, want the one mirror, without subject keys", p, err)
 	}
 }
@@ -44,7 +53,12 @@ func TestAddressFilterChecksBothMirrorAndClient(t *testing.T) {
 	for _, c := range []struct {
 		from, client string
 		want         int
-	}{{"10.0.0.1:1", "10.0.0.2", 0}, {"10.0.0.1:1", "192.0.2.1", 403}, {"10.0.0.1:1", "", 403}, {"192.0.2.1:1", "10.0.0.2", 403}} {
+	}{
+		{"10.0.0.1:1", "10.0.0.2", 0},
+		{"10.0.0.1:1", "192.0.2.1", 403},
+		{"10.0.0.1:1", "", 403},
+		{"192.0.2.1:1", "10.0.0.2", 403},
+	} {
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.RemoteAddr = c.from
 		r.Header.Set(RelayHeader, c.client)

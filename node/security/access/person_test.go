@@ -26,7 +26,9 @@ func TestOnePersonSharesAnIdentity(t *testing.T) {
 		"the same key":     {Principal{Name: "a", enrolled: &renamed}, true},
 		"a colleague":      {Principal{Name: "wang", enrolled: other}, false},
 	} {
-		got := slices.ContainsFunc(c.p.Identities(), func(d trust.Digest) bool { return slices.Contains(li.Identities(), d) })
+		got := slices.ContainsFunc(c.p.Identities(), func(d trust.Digest) bool {
+			return slices.Contains(li.Identities(), d)
+		})
 		if got != c.want {
 			t.Errorf("%s: one person = %t, want %t", what, got, c.want)
 		}

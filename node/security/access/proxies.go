@@ -58,7 +58,9 @@ func Proxied(r *http.Request) bool {
 	if trusted && r.Header.Get("X-Forwarded-For") != "" {
 		return f.further
 	}
-	return slices.ContainsFunc([]string{"X-Forwarded-For", "Forwarded", "X-Real-Ip"}, func(name string) bool { return len(r.Header[name]) > 0 })
+	return slices.ContainsFunc([]string{"X-Forwarded-For", "Forwarded", "X-Real-Ip"}, func(name string) bool {
+		return len(r.Header[name]) > 0
+	})
 }
 
 // HTTPS reports whether the client used TLS or TLCP, to this node or to a trusted proxy. r must come from Proxies.Resolve.

@@ -9,7 +9,10 @@ import (
 var testProxies = Proxies{netip.MustParsePrefix("10.0.0.0/24")}
 
 func forwarded(peer string, lines ...string) *http.Request {
-	return testProxies.Resolve(&http.Request{RemoteAddr: peer, Header: http.Header{"X-Forwarded-For": lines, "X-Forwarded-Proto": {"https"}}})
+	return testProxies.Resolve(&http.Request{
+		RemoteAddr: peer,
+		Header:     http.Header{"X-Forwarded-For": lines, "X-Forwarded-Proto": {"https"}},
+	})
 }
 
 func TestResolve(t *testing.T) {

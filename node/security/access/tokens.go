@@ -42,21 +42,33 @@ const (
 
 // A Principal is the owner of a token or a certificate. Only an authority may push status events, and only its own.
 type Principal struct {
-	Name      string `yaml:"name" json:"name"`                              // for logs
-	Role      string `yaml:"role,omitempty" json:"role,omitzero"`           // authority (default), operator, holders, requester or mirror
-	Authority string `yaml:"authority,omitempty" json:"authority,omitzero"` // 统一社会信用代码; empty for other roles
-	Office    string `yaml:"office,omitempty" json:"office,omitzero"`       // 统一社会信用代码; only with the role requester
-	Digest    string `yaml:"digest" json:"digest"`                          // SM3 of the token or certificate, hexadecimal; a token itself is stored nowhere
+	// for logs
+	Name string `yaml:"name" json:"name"`
+	// authority (default), operator, holders, requester or mirror
+	Role string `yaml:"role,omitempty" json:"role,omitzero"`
+	// 统一社会信用代码; empty for other roles
+	Authority string `yaml:"authority,omitempty" json:"authority,omitzero"`
+	// 统一社会信用代码; only with the role requester
+	Office string `yaml:"office,omitempty" json:"office,omitzero"`
+	// SM3 of the token or certificate, hexadecimal; a token itself is stored nowhere
+	Digest string `yaml:"digest" json:"digest"`
 
-	Certificate string `yaml:"certificate,omitempty" json:"certificate,omitzero"` // DER in base64; empty for a token
-	Enrolment   string `yaml:"enrolment,omitempty" json:"enrolment,omitzero"`     // random; tells a new enrolment of a certificate from one that was removed
-	Machine     bool   `yaml:"machine,omitempty" json:"machine,omitzero"`         // a program: it cannot sign in to the console or decide proposals
-	Person      string `yaml:"person,omitempty" json:"person,omitzero"`           // another name of the owner, such as the account at the identity provider
+	// DER in base64; empty for a token
+	Certificate string `yaml:"certificate,omitempty" json:"certificate,omitzero"`
+	// random; tells a new enrolment of a certificate from one that was removed
+	Enrolment string `yaml:"enrolment,omitempty" json:"enrolment,omitzero"`
+	// a program: it cannot sign in to the console or decide proposals
+	Machine bool `yaml:"machine,omitempty" json:"machine,omitzero"`
+	// another name of the owner, such as the account at the identity provider
+	Person string `yaml:"person,omitempty" json:"person,omitzero"`
 
 	// Only with the role mirror.
-	Region      string `yaml:"region,omitempty" json:"region,omitzero"`           // GB/T 2260 code of its city
-	Address     string `yaml:"address,omitempty" json:"address,omitzero"`         // the URL that the address list publishes; may be empty
-	SubjectKeys bool   `yaml:"subjectKeys,omitempty" json:"subjectKeys,omitzero"` // it may fetch the subject keys of all provinces
+	// GB/T 2260 code of its city
+	Region string `yaml:"region,omitempty" json:"region,omitzero"`
+	// the URL that the address list publishes; may be empty
+	Address string `yaml:"address,omitempty" json:"address,omitzero"`
+	// it may fetch the subject keys of all provinces
+	SubjectKeys bool `yaml:"subjectKeys,omitempty" json:"subjectKeys,omitzero"`
 
 	enrolled *certs.Certificate
 }
@@ -108,7 +120,10 @@ func Check(all []Principal) error {
 	seen := map[string]bool{}
 	for i, p := range all {
 		if !p.complete() || len(p.Enrolment) > maxEnrolment {
-			return fmt.Errorf("[%d] needs name, the digest of a token, and either an authority or role: operator, holders or mirror, or role: requester with an office", i)
+			return fmt.Errorf(
+				"[%d] needs name, the digest of a token, and either an authority or role: operator, holders or mirror, or role: requester with an office",
+				i,
+			)
 		}
 		if seen[p.Digest] {
 			return fmt.Errorf("[%d] has the digest of an earlier entry; delete one of them", i)

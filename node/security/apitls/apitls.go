@@ -95,10 +95,12 @@ func (f *Files) load() error {
 	old := f.pair.Load()
 	leaf := pair.Leaf
 	if old != nil && inForce(old.Leaf) && !inForce(leaf) {
-		return fmt.Errorf("reading %s: it is valid only from %s to %s", f.cfg.Certificate, leaf.NotBefore, leaf.NotAfter)
+		return fmt.Errorf("reading %s: it is valid only from %s to %s",
+			f.cfg.Certificate, leaf.NotBefore, leaf.NotAfter)
 	}
 	if old == nil || !old.Leaf.Equal(leaf) {
-		f.cfg.Logger.Info("loaded the HTTPS certificate", "sha256", fmt.Sprintf("%x", sha256.Sum256(leaf.Raw)), "expires", leaf.NotAfter)
+		f.cfg.Logger.Info("loaded the HTTPS certificate",
+			"sha256", fmt.Sprintf("%x", sha256.Sum256(leaf.Raw)), "expires", leaf.NotAfter)
 	}
 	f.pair.Store(&pair)
 	return nil

@@ -16,7 +16,11 @@ import (
 func TestReload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		cfg := Config{Certificate: filepath.Join(dir, "c.pem"), Key: filepath.Join(dir, "k.pem"), Logger: slog.New(slog.DiscardHandler)}
+		cfg := Config{
+			Certificate: filepath.Join(dir, "c.pem"),
+			Key:         filepath.Join(dir, "k.pem"),
+			Logger:      slog.New(slog.DiscardHandler),
+		}
 		if err := httpstest.Write(cfg.Certificate, cfg.Key, "first"); err != nil {
 			t.Fatal(err)
 		}
@@ -38,7 +42,11 @@ func TestReload(t *testing.T) {
 			{"exposed key", second, secondKey, 0o644, "first"},
 			{"good", second, secondKey, 0o600, "second"},
 		} {
-			err := errors.Join(os.WriteFile(cfg.Certificate, step.certificate, 0o600), os.WriteFile(cfg.Key, step.key, 0o600), os.Chmod(cfg.Key, step.mode))
+			err := errors.Join(
+				os.WriteFile(cfg.Certificate, step.certificate, 0o600),
+				os.WriteFile(cfg.Key, step.key, 0o600),
+				os.Chmod(cfg.Key, step.mode),
+			)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -137,7 +137,8 @@ func (e Entry) appendParts(parts []Entry) []Entry {
 
 // size estimates the bytes of e on the disk if none of its texts has a number yet.
 func (e *Entry) size() int {
-	n := 24 + len(e.Action) + len(e.Outcome) + len(e.Request) + len(e.Who) + len(e.Role) + len(e.Office) + len(e.Address)
+	n := 24 + len(e.Action) + len(e.Outcome) + len(e.Request) + len(e.Who) + len(e.Role) + len(e.Office) +
+		len(e.Address)
 	for _, item := range e.About {
 		n += len(item) + 4
 	}

@@ -90,9 +90,12 @@ type header struct {
 	Previous trust.Digest `json:"previous,omitzero"`
 	Keys     []wrappedKey `json:"keys"`
 
-	Start     bool   `json:"start,omitzero"`     // the first segment of a process, which does not vouch for earlier unsigned lines
-	Found     Code   `json:"found,omitzero"`     // the process found that the log contradicted its witnesses
-	Discarded uint64 `json:"discarded,omitzero"` // bytes of an interrupted write that the process removed
+	// the first segment of a process, which does not vouch for earlier unsigned lines
+	Start bool `json:"start,omitzero"`
+	// the process found that the log contradicted its witnesses
+	Found Code `json:"found,omitzero"`
+	// bytes of an interrupted write that the process removed
+	Discarded uint64 `json:"discarded,omitzero"`
 }
 
 // A wrappedKey is the SM4 key of a segment, encrypted to one reader.

@@ -113,7 +113,13 @@ func (s *site) run() State {
 
 func (s *site) check() Check {
 	kept, _ := ReadCheckpoint(s.cfg.Checkpoint)
-	return Check{Dir: s.cfg.Dir, Log: s.cfg.Name, Keys: s.trusted, Now: s.cfg.Now(), Witnesses: []Witness{*s.mark.Load(), kept}}
+	return Check{
+		Dir:       s.cfg.Dir,
+		Log:       s.cfg.Name,
+		Keys:      s.trusted,
+		Now:       s.cfg.Now(),
+		Witnesses: []Witness{*s.mark.Load(), kept},
+	}
 }
 
 func (s *site) export() (r *Report, all []*Record) {
@@ -253,7 +259,16 @@ func TestAnonymousFlood(t *testing.T) {
 		for _, r := range s.wantProven()[100_000-omitted:] {
 			got = append(append(got, r.Entry.Action), r.Entry.About...)
 		}
-		want := []string{"sign-in", "named", "change", change.About[0], Omitted, "count:1 late", "count:1 later a", fmt.Sprintf("count:%d flood", omitted)}
+		want := []string{
+			"sign-in",
+			"named",
+			"change",
+			change.About[0],
+			Omitted,
+			"count:1 late",
+			"count:1 later a",
+			fmt.Sprintf("count:%d flood", omitted),
+		}
 		if size := must(os.Stat(s.path(1))).Size(); !slices.Equal(got, want) || size > s.cfg.Anonymous/2 {
 			t.Errorf("%d bytes ending in %q, want %q", size, got, want)
 		}
@@ -288,7 +303,10 @@ func TestExpiry(t *testing.T) {
 		s.days.Store(400)
 		check(os.Remove(s.path(3)))
 		s.edit(6, func(l []string) []string {
-			return rechain(append(l, string((&line{number: 1, kind: kindExpire, body: encode(expiry{4})}).appendTo(nil))))
+			return rechain(append(
+				l,
+				string((&line{number: 1, kind: kindExpire, body: encode(expiry{4})}).appendTo(nil)),
+			))
 		})
 		s.run()
 		s.want(s.check(), SegmentRemoved)
@@ -297,7 +315,10 @@ func TestExpiry(t *testing.T) {
 
 func TestLargeAndOddEntries(t *testing.T) {
 	s := newSite(t)
-	check(s.open().Commit(Entry{Who: "\xff\n", About: slices.Repeat([]string{strings.Repeat("\xff", 999)}, 2*maxAbout+1)}))
+	check(s.open().Commit(Entry{
+		Who:   "\xff\n",
+		About: slices.Repeat([]string{strings.Repeat("\xff", 999)}, 2*maxAbout+1),
+	}))
 	if all := s.wantProven(); len(all) != 3 || len(all[2].Entry.About) != 1 {
 		t.Errorf("%d entries, want 3", len(all))
 	}
@@ -323,7 +344,8 @@ func TestALogLeavesADisplacedSegment(t *testing.T) {
 		l.Close()
 		r, all := s.export()
 		if !l.State().Tampered || r.Err() == nil || len(all) != 1 || all[0].Entry.Action != "later" || !all[0].Signed {
-			t.Errorf("%s: state %+v, %v, %d entries; want an alarm, a finding and the later entry", name, l.State(), r.Err(), len(all))
+			t.Errorf("%s: state %+v, %v, %d entries; want an alarm, a finding and the later entry",
+				name, l.State(), r.Err(), len(all))
 		}
 	}
 }

@@ -16,12 +16,20 @@ import (
 
 // The example of docs/formats/audit-log.md.
 var exampleBlock = "\x00" +
-	"\x80\xc8\xce\xb4\x0d\x00\x02a\x00\x04200\x00\x02w\x00\x01\x04\x01\x00\x03h:\x0380\x02\x00\x09subject:\x00" + strings.Repeat("\xab", 32) +
+	"\x80\xc8\xce\xb4\x0d\x00\x02a\x00\x04200\x00\x02w\x00\x01\x04\x01\x00\x03h:\x0380\x02\x00\x09subject:\x00" +
+	strings.Repeat("\xab", 32) +
 	"\x01\x01\x00\x04403\x03\x04\x04\x01\x05\x0381\x01"
 
 func TestKnownBlock(t *testing.T) {
 	entries := []Entry{
-		{Time: 1800000000, Action: "a", Outcome: "200", Who: "w", Address: "h:80", About: []string{"subject:" + strings.Repeat("ab", 32)}},
+		{
+			Time:    1800000000,
+			Action:  "a",
+			Outcome: "200",
+			Who:     "w",
+			Address: "h:80",
+			About:   []string{"subject:" + strings.Repeat("ab", 32)},
+		},
 		{Time: 1799999999, Action: "a", Outcome: "403", Who: "w", Address: "h:81", Refused: true},
 	}
 	if got, _ := new(packer).pack(1, entries); string(got) != exampleBlock {
@@ -78,7 +86,12 @@ func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
 		s.days.Store(day)
 		for i := range runBytes / 40 {
 			subject := Item("subject", sm3.Sum(numberBytes(uint64(i))).String())
-			e := Entry{Time: s.cfg.Now(), Who: fmt.Sprint(i % 999), Address: fmt.Sprint("[::1]:", i), About: []string{subject}}
+			e := Entry{
+				Time:    s.cfg.Now(),
+				Who:     fmt.Sprint(i % 999),
+				Address: fmt.Sprint("[::1]:", i),
+				About:   []string{subject},
+			}
 			l.Add(e)
 			want = append(want, e)
 		}
@@ -87,7 +100,9 @@ func TestEntriesSpanBlocksRunsAndSegments(t *testing.T) {
 	}
 	l.Close()
 	r, got := s.export()
-	if !r.Proven() || r.Entries != uint64(len(want)) || !slices.EqualFunc(got, want, func(r *Record, e Entry) bool { return reflect.DeepEqual(r.Entry, e) }) {
+	if !r.Proven() ||
+		r.Entries != uint64(len(want)) ||
+		!slices.EqualFunc(got, want, func(r *Record, e Entry) bool { return reflect.DeepEqual(r.Entry, e) }) {
 		t.Errorf("%d entries and %+v, want the %d that were written", len(got), r, len(want))
 	}
 }
@@ -107,7 +122,8 @@ func TestALostBlockCostsTheRestOfItsRun(t *testing.T) {
 	})
 	want := []string{"0", "256", "257"}
 	if err != nil || r.Err() == nil || unreadable != runBlocks-2 || !slices.Equal(got, want) {
-		t.Errorf("Export = %q, %d unreadable, %v, want %q, the others unreadable, and a finding", got, unreadable, err, want)
+		t.Errorf("Export = %q, %d unreadable, %v, want %q, the others unreadable, and a finding",
+			got, unreadable, err, want)
 	}
 }
 
@@ -135,7 +151,10 @@ func FuzzUnpack(f *testing.F) {
 
 // Whatever a client sends, its entry must stay readable, or it would take the rest of the run with it.
 func FuzzPack(f *testing.F) {
-	for _, s := range []string{"", ":", "\xff\n", strings.Repeat("0", 64), strings.Repeat("A", 64), strings.Repeat("甲", 99), strings.Repeat("\xff", 999)} {
+	for _, s := range []string{
+		"", ":", "\xff\n", strings.Repeat("0", 64), strings.Repeat("A", 64), strings.Repeat("甲", 99),
+		strings.Repeat("\xff", 999),
+	} {
 		f.Add(uint32(1), s, s+":"+s)
 	}
 	f.Fuzz(func(t *testing.T, at uint32, a, b string) {

@@ -71,20 +71,28 @@ type Report struct {
 	Segments   uint64     `json:"segments"`
 	Entries    uint64     `json:"entries"`
 	Signatures uint64     `json:"signatures"`
-	Witnessed  uint64     `json:"witnessed"`          // the last line that a witness confirms; 0 if none does
-	Expired    uint64     `json:"expiredCheckpoints"` // whose lines are gone, and which were fetched at least MinKeep ago
+	// the last line that a witness confirms; 0 if none does
+	Witnessed uint64 `json:"witnessed"`
+	// whose lines are gone, and which were fetched at least MinKeep ago
+	Expired uint64 `json:"expiredCheckpoints"`
 
 	Findings []Finding `json:"findings,omitempty"` // the first of each segment, and those about the ends
 	Crashes  []Crash   `json:"crashes,omitempty"`
-	Unsigned []Span    `json:"unsigned,omitempty"` // lines that their process never signed; anybody may have written them
-	Torn     uint64    `json:"tornBytes,omitzero"` // of an interrupted write at the end
+	// lines that their process never signed; anybody may have written them
+	Unsigned []Span `json:"unsigned,omitempty"`
+	// of an interrupted write at the end
+	Torn uint64 `json:"tornBytes,omitzero"`
 }
 
 // Err returns a trust.Refusal for each of the first 20 findings, or nil if there are none.
 func (r *Report) Err() error {
 	var errs []error
 	for _, f := range r.Findings[:min(len(r.Findings), 20)] {
-		errs = append(errs, fmt.Errorf("segment %d, line %d: %w", f.Segment, f.Line, trust.Refuse(trust.RefusalCode(f.Code), "%s", explanations[f.Code])))
+		errs = append(
+			errs,
+			fmt.Errorf("segment %d, line %d: %w",
+				f.Segment, f.Line, trust.Refuse(trust.RefusalCode(f.Code), "%s", explanations[f.Code])),
+		)
 	}
 	return errors.Join(errs...)
 }

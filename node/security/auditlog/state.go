@@ -4,12 +4,18 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // State describes a running Log.
 type State struct {
-	Line        uint64 // the last durable one
-	Unwritable  bool   // the last write failed
-	Unsigned    bool   // the last signature failed
-	Unwitnessed bool   // the checkpoint file is out of date, because writing it failed
-	Tampered    bool   // Open found tampering in the last segments, or the open segment was deleted, replaced or resized
-	LowSpace    bool   // the disk has less than twice Config.MinFree
+	// the last durable one
+	Line uint64
+	// the last write failed
+	Unwritable bool
+	// the last signature failed
+	Unsigned bool
+	// the checkpoint file is out of date, because writing it failed
+	Unwitnessed bool
+	// Open found tampering in the last segments, or the open segment was deleted, replaced or resized
+	Tampered bool
+	// the disk has less than twice Config.MinFree
+	LowSpace bool
 
 	OmittedAnonymous, OmittedNamed uint64 // entries that were only counted
 }
@@ -49,9 +55,24 @@ func (l *Log) Warnings() (warnings []string) {
 }
 
 var (
-	lineMetric    = prometheus.NewDesc("hutong_auditlog_line", "Number of the last durable line of the audit log.", nil, nil)
-	problemMetric = prometheus.NewDesc("hutong_auditlog_problem", "1 while the audit log has this kind of problem.", []string{"kind"}, nil)
-	omittedMetric = prometheus.NewDesc("hutong_auditlog_omitted_total", "Entries that the audit log only counted.", []string{"client"}, nil)
+	lineMetric = prometheus.NewDesc(
+		"hutong_auditlog_line",
+		"Number of the last durable line of the audit log.",
+		nil,
+		nil,
+	)
+	problemMetric = prometheus.NewDesc(
+		"hutong_auditlog_problem",
+		"1 while the audit log has this kind of problem.",
+		[]string{"kind"},
+		nil,
+	)
+	omittedMetric = prometheus.NewDesc(
+		"hutong_auditlog_omitted_total",
+		"Entries that the audit log only counted.",
+		[]string{"client"},
+		nil,
+	)
 )
 
 // Describe implements prometheus.Collector.
@@ -61,7 +82,12 @@ func (l *Log) Describe(out chan<- *prometheus.Desc) { prometheus.DescribeByColle
 func (l *Log) Collect(out chan<- prometheus.Metric) {
 	s := l.State()
 	out <- prometheus.MustNewConstMetric(lineMetric, prometheus.GaugeValue, float64(s.Line))
-	out <- prometheus.MustNewConstMetric(omittedMetric, prometheus.CounterValue, float64(s.OmittedAnonymous), "anonymous")
+	out <- prometheus.MustNewConstMetric(
+		omittedMetric,
+		prometheus.CounterValue,
+		float64(s.OmittedAnonymous),
+		"anonymous",
+	)
 	out <- prometheus.MustNewConstMetric(omittedMetric, prometheus.CounterValue, float64(s.OmittedNamed), "named")
 	for _, t := range s.problems() {
 		var value float64

@@ -36,14 +36,20 @@ func TestTamperingIsNamed(t *testing.T) {
 			l[2], l[6] = l[6], l[2]
 			return l
 		}), LinesReordered},
-		"repeated":            {edit(2, func(l []string) []string { return slices.Insert(l, 2, l[2]) }), LinesReordered},
-		"signatures replaced": {edit(3, func(l []string) []string { return rechain(append(l[:2:2], slices.Repeat(l[2:3], 9)...)) }), Rewritten},
-		"first segment":       {remove(1), SegmentRemoved},
-		"middle segment":      {remove(2), SegmentRemoved},
-		"emptied segment":     {drop(2, 0, 10), SegmentRemoved},
-		"last segment":        {remove(3), EndTruncated},
-		"last line":           {drop(3, 9, 10), EndTruncated},
-		"cut at a signature":  {drop(3, 4, 10), EndTruncated},
+		"repeated": {
+			edit(2, func(l []string) []string { return slices.Insert(l, 2, l[2]) }),
+			LinesReordered,
+		},
+		"signatures replaced": {
+			edit(3, func(l []string) []string { return rechain(append(l[:2:2], slices.Repeat(l[2:3], 9)...)) }),
+			Rewritten,
+		},
+		"first segment":      {remove(1), SegmentRemoved},
+		"middle segment":     {remove(2), SegmentRemoved},
+		"emptied segment":    {drop(2, 0, 10), SegmentRemoved},
+		"last segment":       {remove(3), EndTruncated},
+		"last line":          {drop(3, 9, 10), EndTruncated},
+		"cut at a signature": {drop(3, 4, 10), EndTruncated},
 		"cut and checkpoint rolled back": {func(s *site) {
 			s.edit(3, func(l []string) []string {
 				old, _ := parseLine([]byte(l[3]))
@@ -103,7 +109,8 @@ func TestCrashIsNotTampering(t *testing.T) {
 			mark := *s.mark.Load()
 			s.run()
 			s.edit(2, func(lines []string) []string {
-				for _, text := range lines[:written+1] { // the key server has marked the signature that is being written
+				// the key server has marked the signature that is being written
+				for _, text := range lines[:written+1] {
 					if l, _ := parseLine([]byte(text)); l.kind == kindSignature {
 						mark = must(ParseCheckpoint(l.body))
 					}
@@ -116,7 +123,11 @@ func TestCrashIsNotTampering(t *testing.T) {
 			state := s.run()
 			after := must(Verify(s.check()))
 			crashed := rest != "" || (written > 0 && written < 9)
-			if before.Err() != nil || state.Tampered || after.Err() != nil || len(after.Unsigned) != written%2 || crashed != (after.Crashes != nil) {
+			if before.Err() != nil ||
+				state.Tampered ||
+				after.Err() != nil ||
+				len(after.Unsigned) != written%2 ||
+				crashed != (after.Crashes != nil) {
 				t.Errorf("%d lines and %q: %+v, after the restart %+v", written, rest, before, after)
 			}
 		}

@@ -83,7 +83,11 @@ func FuzzSegment(f *testing.F) {
 	must(w.sign())
 	f.Add(w.pending)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		s := scanner{check: Check{Keys: []*sm2sig.PublicKey{key.Public()}}, segment: 1, out: &exporter{readers: []*sm2sig.PrivateKey{key}}}
+		s := scanner{
+			check:   Check{Keys: []*sm2sig.PublicKey{key.Public()}},
+			segment: 1,
+			out:     &exporter{readers: []*sm2sig.PrivateKey{key}},
+		}
 		for text := range bytes.Lines(data) {
 			if l, ok := parseLine(text); ok && !bytes.Equal(l.appendTo(nil), text) {
 				t.Errorf("parseLine accepts a second encoding: %q", text)
@@ -109,7 +113,9 @@ func TestCheckpointOfAnotherNode(t *testing.T) {
 	s.wantProven()
 	for _, name := range []string{s.cfg.Name, ""} {
 		for _, number := range []uint64{5, 12, 99} {
-			other := must(ParseCheckpoint(must(signatureFormat.Sign(encode(statement{"310000/b", number, w.chain}), s.key))))
+			other := must(
+				ParseCheckpoint(must(signatureFormat.Sign(encode(statement{"310000/b", number, w.chain}), s.key))),
+			)
 			other.fetched = w.header.Time
 			c := s.check()
 			c.Log = name
@@ -154,7 +160,11 @@ func TestLogBeginsAboveTheCheckpoint(t *testing.T) {
 		s.days.Store(180)
 		s.want(with(undated), StartTruncated)
 		if r := must(Verify(with(dated))); r.Proven() != (first > 1) || r.Expired != 1 {
-			t.Errorf("from segment %d, after 180 days: got %+v, want an expired checkpoint, and a finding only for segment 1", first, r)
+			t.Errorf(
+				"from segment %d, after 180 days: got %+v, want an expired checkpoint, and a finding only for segment 1",
+				first,
+				r,
+			)
 		}
 	}
 }

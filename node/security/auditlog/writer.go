@@ -233,7 +233,8 @@ func (w *writer) announceExpiry() ([]uint64, error) {
 	numbers, err := segments(w.cfg.Dir)
 	n := 0
 	for i := 1; i < len(numbers) && numbers[i] <= w.header.Segment; i++ {
-		if _, h, ok := w.readHeader(numbers[i]); ok && h.Time.Add(w.cfg.Keep+time.Hour) > w.cfg.Now() { // the auditor's clock may lag
+		// the auditor's clock may lag
+		if _, h, ok := w.readHeader(numbers[i]); ok && h.Time.Add(w.cfg.Keep+time.Hour) > w.cfg.Now() {
 			break
 		} else if ok {
 			n = i

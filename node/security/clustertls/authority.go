@@ -87,7 +87,12 @@ func (a *Authority) Issue(p trust.Province, id string, public *ecdsa.PublicKey, 
 
 // IssueServer returns a PEM certificate for an HTTPS server under the hosts, which are DNS names or IP addresses. It names no node and
 // does not authenticate a client, so no cluster accepts it.
-func (a *Authority) IssueServer(name string, hosts []string, public *ecdsa.PublicKey, now, until time.Time) ([]byte, error) {
+func (a *Authority) IssueServer(
+	name string,
+	hosts []string,
+	public *ecdsa.PublicKey,
+	now, until time.Time,
+) ([]byte, error) {
 	t := template(name, now, until)
 	t.KeyUsage = x509.KeyUsageDigitalSignature
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
@@ -117,7 +122,9 @@ func encode(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: certificateType, Bytes: der})
 }
 
-var errNoCertificates = errors.New("want one or more PEM blocks CERTIFICATE and nothing else; restore the file from a backup, or reissue a node's certificate with `hutong province key rotate certificates`")
+var errNoCertificates = errors.New(
+	"want one or more PEM blocks CERTIFICATE and nothing else; restore the file from a backup, or reissue a node's certificate with `hutong province key rotate certificates`",
+)
 
 // Parse reads certificates in PEM.
 func Parse(data []byte) ([]*x509.Certificate, error) {

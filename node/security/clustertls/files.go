@@ -62,7 +62,8 @@ func Open(cfg Config) (*Files, error) {
 		return nil, fmt.Errorf("opening the certificate of node %s: %w", cfg.Node, err)
 	}
 	if ended := f.checkValidity(); ended != nil {
-		cfg.Logger.Error("the other nodes reject this node's certificate; a new one is loaded without a restart", "error", ended)
+		cfg.Logger.Error("the other nodes reject this node's certificate; a new one is loaded without a restart",
+			"error", ended)
 	}
 	return f, nil
 }
@@ -80,8 +81,13 @@ func (f *Files) checkValidity() error {
 	if nearestValidTime(leaf, now).Equal(now) {
 		return nil
 	}
-	return fmt.Errorf("the certificate in %s is valid from %s to %s, and now it is %s; `hutong province key rotate certificates` issues a new one",
-		f.cfg.Certificate, leaf.NotBefore.UTC().Format(time.RFC3339), leaf.NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+	return fmt.Errorf(
+		"the certificate in %s is valid from %s to %s, and now it is %s; `hutong province key rotate certificates` issues a new one",
+		f.cfg.Certificate,
+		leaf.NotBefore.UTC().Format(time.RFC3339),
+		leaf.NotAfter.UTC().Format(time.RFC3339),
+		now.UTC().Format(time.RFC3339),
+	)
 }
 
 // nearestValidTime clamps now to the validity period of c.
@@ -116,15 +122,27 @@ func (f *Files) Deadlines() []expiry.Deadline {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.refresh()
-	all := []expiry.Deadline{f.deadline(expiry.ClusterCertificate, f.certificate.Leaf, "certificate of "+f.cfg.Node+" in its cluster",
-		"`hutong province key rotate certificates` issues new ones, which nodes load without a restart")}
+	all := []expiry.Deadline{
+		f.deadline(expiry.ClusterCertificate, f.certificate.Leaf, "certificate of "+f.cfg.Node+" in its cluster",
+			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart"),
+	}
 	// Only the CA that expires last matters: the others are being replaced.
 	last := slices.MaxFunc(f.authorities, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
-	return append(all, f.deadline(expiry.ClusterCA, last, "CA of the cluster", "docs/operate/nodes.md describes how to replace it"))
+	return append(
+		all,
+		f.deadline(expiry.ClusterCA, last, "CA of the cluster", "docs/operate/nodes.md describes how to replace it"),
+	)
 }
 
 func (f *Files) deadline(kind expiry.Kind, c *x509.Certificate, name, remedy string) expiry.Deadline {
-	return expiry.Deadline{Kind: kind, Province: f.cfg.Province, Name: name, From: trust.TimeOf(c.NotBefore), Until: trust.TimeOf(c.NotAfter), Remedy: remedy}
+	return expiry.Deadline{
+		Kind:     kind,
+		Province: f.cfg.Province,
+		Name:     name,
+		From:     trust.TimeOf(c.NotBefore),
+		Until:    trust.TimeOf(c.NotAfter),
+		Remedy:   remedy,
+	}
 }
 
 // refresh reloads the files once per change. The caller holds mu.
@@ -138,7 +156,8 @@ func (f *Files) refresh() {
 	}
 	if err != nil {
 		if changed {
-			f.cfg.Logger.Error("the new certificate of the cluster cannot be used; the old one stays in use", "error", err)
+			f.cfg.Logger.Error("the new certificate of the cluster cannot be used; the old one stays in use",
+				"error", err)
 		}
 	} else {
 		f.cfg.Logger.Info("the certificate of the cluster was renewed", "until", f.certificate.Leaf.NotAfter)
@@ -180,7 +199,8 @@ func (f *Files) read() error {
 		return fmt.Errorf("the certificate in %s does not chain to the CA in %s: %w", f.cfg.Certificate, f.cfg.CA, err)
 	}
 	if f.certificate != nil && f.checkValidity() == nil && !nearestValidTime(leaf, now).Equal(now) {
-		return fmt.Errorf("the certificate in %s is valid from %s to %s only", f.cfg.Certificate, leaf.NotBefore, leaf.NotAfter)
+		return fmt.Errorf("the certificate in %s is valid from %s to %s only",
+			f.cfg.Certificate, leaf.NotBefore, leaf.NotAfter)
 	}
 	served := &tls.Certificate{PrivateKey: key, Leaf: leaf}
 	for _, c := range chain {
@@ -197,7 +217,12 @@ func checkChain(chain []*x509.Certificate, roots *x509.CertPool, at time.Time) e
 	for _, c := range chain[1:] {
 		between.AddCert(c)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
+	_, err := chain[0].Verify(x509.VerifyOptions{
+		Roots:         roots,
+		Intermediates: between,
+		CurrentTime:   at,
+		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	})
 	return err
 }
 

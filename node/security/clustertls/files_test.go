@@ -122,7 +122,11 @@ func TestOpenRefuses(t *testing.T) {
 			}
 			f.write(f.cfg.CA, ca.PEM())
 		}, "does not chain to the CA"},
-		{"no certificate in the file", func(f *files) { f.write(f.cfg.CA, []byte("-----BEGIN NONSENSE-----")) }, "cluster-ca.pem"},
+		{
+			"no certificate in the file",
+			func(f *files) { f.write(f.cfg.CA, []byte("-----BEGIN NONSENSE-----")) },
+			"cluster-ca.pem",
+		},
 	} {
 		f := newFiles(t)
 		test.spoil(f)

@@ -55,7 +55,11 @@ func Open(addresses string, cfg Config) (*client.Client, error) {
 	if cfg.Dial != nil {
 		transport.DialContext = cfg.Dial
 	}
-	c, err := client.New(addresses, client.Config{HTTP: &http.Client{Transport: transport}, Region: cfg.Region, Discover: cfg.Discover})
+	c, err := client.New(addresses, client.Config{
+		HTTP:     &http.Client{Transport: transport},
+		Region:   cfg.Region,
+		Discover: cfg.Discover,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -132,9 +136,13 @@ func (cfg Config) tlcpFor(u *url.URL) (*tlcp.Config, error) {
 	if cfg.CAFile != "" {
 		trusted, err = tlcpcert.ReadTrusted(cfg.CAFile)
 	}
-	if err != nil || len(trusted.Roots) == 0 || slices.ContainsFunc(trusted.Roots, func(c *certs.Certificate) bool { return c.SM2Key() == nil }) {
+	if err != nil ||
+		len(trusted.Roots) == 0 ||
+		slices.ContainsFunc(trusted.Roots, func(c *certs.Certificate) bool { return c.SM2Key() == nil }) {
 		if cfg.Certificate != "" {
-			return nil, errors.New("a TLCP client certificate needs a readable file with only SM2 CAs in --cacert or HUTONG_CACERT")
+			return nil, errors.New(
+				"a TLCP client certificate needs a readable file with only SM2 CAs in --cacert or HUTONG_CACERT",
+			)
 		}
 		return nil, nil // crypto/x509 reads the file by its own rules
 	}

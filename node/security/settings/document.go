@@ -75,7 +75,8 @@ func readPayload(payload []byte) (*Document, error) {
 	case err != nil:
 		return nil, err
 	case len(d.Access) > MaxEntries:
-		return nil, trust.Refuse(trust.TooLarge, "the province settings have %d access entries, want at most %d", len(d.Access), MaxEntries)
+		return nil, trust.Refuse(trust.TooLarge, "the province settings have %d access entries, want at most %d",
+			len(d.Access), MaxEntries)
 	case !d.Province.Valid() || d.Number == 0:
 		return nil, trust.BadField(format.Name, "want a province and a number from 1")
 	}
@@ -100,16 +101,26 @@ func Verify(raw []byte, pin Pin) (*Signed, error) {
 	}
 	// The signature comes first, so that a stranger cannot make a node parse certificates.
 	if _, err := envelope.Verify(PayloadType, []*sm2sig.PublicKey{pin.Key}, 1); err != nil {
-		return nil, trust.Refuse(trust.BadSignature, "the province settings are not signed by the key that settingsKey names; "+
-			"publish from this cluster's key directory, or install the bundles of `hutong province pack`")
+		return nil, trust.Refuse(
+			trust.BadSignature,
+			"the province settings are not signed by the key that settingsKey names; "+
+				"publish from this cluster's key directory, or install the bundles of `hutong province pack`",
+		)
 	}
 	d, err := readPayload(envelope.Payload)
 	if err != nil {
 		return nil, err
 	}
 	if (pin.Province != "" && d.Province != pin.Province) || (pin.Cluster != "" && d.Cluster != pin.Cluster) {
-		return nil, trust.Refuse(trust.BadSignature, "the province settings are for cluster %.64q of %s, not for %q of %s; "+
-			"publish from this cluster's key directory", d.Cluster, d.Province, pin.Cluster, pin.Province)
+		return nil, trust.Refuse(
+			trust.BadSignature,
+			"the province settings are for cluster %.64q of %s, not for %q of %s; "+
+				"publish from this cluster's key directory",
+			d.Cluster,
+			d.Province,
+			pin.Cluster,
+			pin.Province,
+		)
 	}
 	return &Signed{*d, envelope.Digest(), raw}, nil
 }

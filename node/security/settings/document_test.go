@@ -11,7 +11,14 @@ import (
 
 func sample() Document {
 	entry := access.Principal{Name: "duty", Role: access.RoleOperator, Digest: strings.Repeat("a", 64)}
-	return Document{Province: "310000", Cluster: "c", Number: 1, Issued: 1_800_000_000, Access: []access.Principal{entry}, Shared: "api: {}\n"}
+	return Document{
+		Province: "310000",
+		Cluster:  "c",
+		Number:   1,
+		Issued:   1_800_000_000,
+		Access:   []access.Principal{entry},
+		Shared:   "api: {}\n",
+	}
 }
 
 func TestVerify(t *testing.T) {

@@ -76,7 +76,13 @@ func TestOpen(t *testing.T) {
 		}, trust.NotPinned},
 		"no pin": {func(c *Config) { c.Pin = "" }, trust.NotPinned},
 	} {
-		cfg := Config{Path: "node.yaml", Subject: "a", Text: signed("a", 5, key), Pin: Pin{key.Public().ID(), 3, "a"}.String(), Serials: filepath.Join(t.TempDir(), "s")}
+		cfg := Config{
+			Path:    "node.yaml",
+			Subject: "a",
+			Text:    signed("a", 5, key),
+			Pin:     Pin{key.Public().ID(), 3, "a"}.String(),
+			Serials: filepath.Join(t.TempDir(), "s"),
+		}
 		if err := trusttest.Must(Open(cfg)).Remember(); err != nil {
 			t.Fatal(err)
 		}
@@ -85,7 +91,8 @@ func TestOpen(t *testing.T) {
 		if err == nil {
 			err = v.Enforce(slog.New(slog.DiscardHandler))
 		}
-		if (err == nil) != (c.want == "") || (err != nil && !strings.HasPrefix(err.Error(), string(c.want)+": node.yaml")) {
+		if (err == nil) != (c.want == "") ||
+			(err != nil && !strings.HasPrefix(err.Error(), string(c.want)+": node.yaml")) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
 	}
@@ -95,7 +102,11 @@ func TestCoveredFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write := func(content string, serial uint64) []byte {
 		trusttest.Must(0, os.WriteFile("ca", []byte(content), 0o600))
-		text := trusttest.Must(Sign(nil, Statement{Subject: "a", Serial: serial, Files: trusttest.Must(Describe(".", []string{"ca"}))}, key))
+		text := trusttest.Must(Sign(nil, Statement{
+			Subject: "a",
+			Serial:  serial,
+			Files:   trusttest.Must(Describe(".", []string{"ca"})),
+		}, key))
 		return trusttest.Must(text, os.WriteFile("main", text, 0o600))
 	}
 	v := trusttest.Must(Open(Config{Path: "main", Subject: "a", Text: write("one", 1), Serials: "s"}))
@@ -116,7 +127,12 @@ func TestCoveredFile(t *testing.T) {
 
 func TestRequiredFile(t *testing.T) {
 	t.Chdir(t.TempDir())
-	cfg := Config{Path: "main", Subject: "a", Text: trusttest.Must(Sign(nil, Statement{Subject: "a", Required: []string{"https"}}, key)), Serials: "s"}
+	cfg := Config{
+		Path:    "main",
+		Subject: "a",
+		Text:    trusttest.Must(Sign(nil, Statement{Subject: "a", Required: []string{"https"}}, key)),
+		Serials: "s",
+	}
 	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "was removed") {
 		t.Errorf("Open() without the file = %v, want a refusal", err)
 	}

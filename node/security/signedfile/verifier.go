@@ -89,10 +89,17 @@ func (v *Verifier) Enforce(log *slog.Logger) error {
 		return nil
 	}
 	if v.cfg.Pin == "" {
-		return trust.Refuse(trust.NotPinned, "%s is signed, so the service needs %s; `hutong province pack` prints its value", v.cfg.Path, PinVariable)
+		return trust.Refuse(
+			trust.NotPinned,
+			"%s is signed, so the service needs %s; `hutong province pack` prints its value",
+			v.cfg.Path, PinVariable,
+		)
 	}
 	if !v.stored {
-		log.Warn("no earlier serials of the signed files are known; this is expected only at the first start with a key", "file", v.cfg.Serials)
+		log.Warn(
+			"no earlier serials of the signed files are known; this is expected only at the first start with a key",
+			"file", v.cfg.Serials,
+		)
 	}
 	return v.Remember()
 }
@@ -142,7 +149,8 @@ func (v *Verifier) check(path, subject string, text []byte) (*Statement, error) 
 	case err != nil:
 		return nil, err
 	case s.Key.ID() != v.Key():
-		return nil, trust.Refuse(trust.UnknownKey, "%s is signed by key %s, want %s", path, s.Key.ID().Short(), v.Key().Short())
+		return nil, trust.Refuse(trust.UnknownKey, "%s is signed by key %s, want %s",
+			path, s.Key.ID().Short(), v.Key().Short())
 	case s.Subject != subject:
 		return nil, otherSubject(path, s.Subject, subject)
 	}
@@ -157,7 +165,8 @@ func (v *Verifier) check(path, subject string, text []byte) (*Statement, error) 
 	for _, required := range s.Required {
 		name := resolve(filepath.Dir(path), required)
 		if _, err := os.Stat(name); err != nil {
-			return nil, trust.Refuse(trust.BadSignature, "%s was removed after %s was signed; install the bundle again", name, path)
+			return nil, trust.Refuse(trust.BadSignature, "%s was removed after %s was signed; install the bundle again",
+				name, path)
 		}
 	}
 	return s, v.advance(path, serial{s.Subject, s.Serial})
@@ -177,7 +186,8 @@ func (v *Verifier) advance(path string, next serial) error {
 		files = append(files, next)
 	}
 	if least := max(files[i].Serial, v.pin.Serial); next.Serial < least {
-		return trust.Refuse(trust.Rollback, "%s is an older version: it has serial %d, want at least %d", path, next.Serial, least)
+		return trust.Refuse(trust.Rollback, "%s is an older version: it has serial %d, want at least %d",
+			path, next.Serial, least)
 	}
 	files[i] = next
 	if v.durable {

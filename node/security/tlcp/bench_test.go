@@ -17,10 +17,21 @@ import (
 func tlsConfig() *tls.Config {
 	caKey := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	ca := &x509.Certificate{Subject: pkix.Name{CommonName: "root"}, NotAfter: time.Unix(4e9, 0), IsCA: true, BasicConstraintsValid: true}
+	ca := &x509.Certificate{
+		Subject:               pkix.Name{CommonName: "root"},
+		NotAfter:              time.Unix(4e9, 0),
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+	}
 	pool := x509.NewCertPool()
 	pool.AddCert(must(x509.ParseCertificate(must(x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)))))
-	leaf := must(x509.CreateCertificate(rand.Reader, &x509.Certificate{DNSNames: []string{"server"}, NotAfter: ca.NotAfter}, ca, key.Public(), caKey))
+	leaf := must(x509.CreateCertificate(
+		rand.Reader,
+		&x509.Certificate{DNSNames: []string{"server"}, NotAfter: ca.NotAfter},
+		ca,
+		key.Public(),
+		caKey,
+	))
 	return &tls.Config{
 		Certificates:           []tls.Certificate{{Certificate: [][]byte{leaf}, PrivateKey: key}},
 		RootCAs:                pool,

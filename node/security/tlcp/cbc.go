@@ -40,7 +40,11 @@ type cbcMode interface {
 func newCBC(key, macKey []byte) *cbc {
 	block := newSM4(key)
 	iv := make([]byte, blockSize)
-	c := &cbc{encrypter: cipher.NewCBCEncrypter(block, iv).(cbcMode), decrypter: cipher.NewCBCDecrypter(block, iv).(cbcMode), hash: sm3.New()}
+	c := &cbc{
+		encrypter: cipher.NewCBCEncrypter(block, iv).(cbcMode),
+		decrypter: cipher.NewCBCDecrypter(block, iv).(cbcMode),
+		hash:      sm3.New(),
+	}
 	copy(c.innerKey[:], macKey)
 	for i, b := range c.innerKey {
 		c.innerKey[i] = b ^ 0x36

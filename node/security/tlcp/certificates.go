@@ -132,7 +132,9 @@ func (a *Authorities) Verify(p *Peer, server bool, at time.Time) error {
 			if foreign(c) {
 				return errors.New("a TLCP certificate has no SM2 key")
 			}
-			if c.ExtendedKeyUsagePresent && !slices.Contains(c.ExtendedKeyUsage, purpose) && !slices.Contains(c.ExtendedKeyUsage, anyPurpose) {
+			if c.ExtendedKeyUsagePresent &&
+				!slices.Contains(c.ExtendedKeyUsage, purpose) &&
+				!slices.Contains(c.ExtendedKeyUsage, anyPurpose) {
 				return fmt.Errorf("verifying a TLCP certificate: %w", certs.ErrExtendedUsage)
 			}
 		}

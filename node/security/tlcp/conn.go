@@ -101,7 +101,8 @@ func (c *Conn) Read(b []byte) (int, error) {
 	}
 	if len(c.in.data) == 0 {
 		var err error
-		if c.in.data, err = c.in.record(recordData); err == nil && c.revoked() { // after the wait, which may have been long
+		// after the wait, which may have been long
+		if c.in.data, err = c.in.record(recordData); err == nil && c.revoked() {
 			c.in.data = nil
 			err = ErrRevoked
 		}

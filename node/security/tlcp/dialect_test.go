@@ -23,10 +23,14 @@ func TestOneClientCertificate(t *testing.T) {
 		"allowed":              {clientID, true, nil},
 		"with an intermediate": {below, true, nil},
 		"by default":           {below, false, errOneCertificate},
-		"for encryption":       {&Identity{Sign: clientID.Encrypt, SignKey: clientID.EncryptKey}, true, errOneCertificate},
-		"a CA":                 {&Identity{Sign: root.cert, SignKey: root.key}, true, errOneCertificate},
-		"without its key":      {&Identity{Sign: clientID.Sign, SignKey: serverID.SignKey}, true, errSignature},
-		"of another CA":        {keyPair{}.identity("client"), true, certs.ErrNoPath},
+		"for encryption": {
+			&Identity{Sign: clientID.Encrypt, SignKey: clientID.EncryptKey},
+			true,
+			errOneCertificate,
+		},
+		"a CA":            {&Identity{Sign: root.cert, SignKey: root.key}, true, errOneCertificate},
+		"without its key": {&Identity{Sign: clientID.Sign, SignKey: serverID.SignKey}, true, errSignature},
+		"of another CA":   {keyPair{}.identity("client"), true, certs.ErrNoPath},
 	} {
 		a, b := sockets(t)
 		cc, sc := configs()

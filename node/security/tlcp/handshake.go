@@ -50,10 +50,19 @@ func (h *handshake) run() error {
 
 func (h *handshake) steps() []func() error {
 	if h.client {
-		return []func() error{h.sendClientHello, h.readServerHello, h.readCertificates, h.readServerKeyExchange, h.readServerHelloDone,
-			h.sendClientKeyExchange, h.sendFinished, h.readFinished}
+		return []func() error{
+			h.sendClientHello, h.readServerHello, h.readCertificates, h.readServerKeyExchange,
+			h.readServerHelloDone, h.sendClientKeyExchange, h.sendFinished, h.readFinished,
+		}
 	}
-	return []func() error{h.readClientHello, h.sendServerHello, h.readCertificates, h.readClientKeyExchange, h.readFinished, h.sendFinished}
+	return []func() error{
+		h.readClientHello,
+		h.sendServerHello,
+		h.readCertificates,
+		h.readClientKeyExchange,
+		h.readFinished,
+		h.sendFinished,
+	}
 }
 
 func (h *handshake) digest() []byte {

@@ -69,28 +69,44 @@ func TestPeerCertificates(t *testing.T) {
 	}{
 		"intermediate CA":    {below(sub), ""},
 		"CA between the two": {oldOrder, ""},
-		"swapped":            {&Identity{Sign: good.Encrypt, SignKey: good.EncryptKey, Encrypt: good.Sign, EncryptKey: good.SignKey}, "swapped"},
-		"one and its CA":     {with(func(id *Identity) { id.Encrypt = root.cert }), "needs a signing and an encryption"},
-		"one twice":          {with(func(id *Identity) { id.Encrypt = id.Sign }), "not for encryption"},
-		"two subjects":       {with(func(id *Identity) { id.Encrypt = clientID.Encrypt }), "different owners"},
-		"forged encryption":  {with(func(id *Identity) { id.Encrypt = impostor.Encrypt }), "no path"},
+		"swapped": {
+			&Identity{Sign: good.Encrypt, SignKey: good.EncryptKey, Encrypt: good.Sign, EncryptKey: good.SignKey},
+			"swapped",
+		},
+		"one and its CA": {
+			with(func(id *Identity) { id.Encrypt = root.cert }),
+			"needs a signing and an encryption",
+		},
+		"one twice":         {with(func(id *Identity) { id.Encrypt = id.Sign }), "not for encryption"},
+		"two subjects":      {with(func(id *Identity) { id.Encrypt = clientID.Encrypt }), "different owners"},
+		"forged encryption": {with(func(id *Identity) { id.Encrypt = impostor.Encrypt }), "no path"},
 		"forged signing": {with(func(id *Identity) {
 			id.Sign = impostor.Sign
 			id.SignKey = impostor.SignKey
 		}), "no path"},
-		"without the key":  {with(func(id *Identity) { id.SignKey = impostor.SignKey }), "signature of the TLCP handshake"},
-		"too many":         {with(func(id *Identity) { id.Chain = slices.Repeat([]*certs.Certificate{sub.cert}, 6) }), "too large"},
+		"without the key": {
+			with(func(id *Identity) { id.SignKey = impostor.SignKey }),
+			"signature of the TLCP handshake",
+		},
+		"too many": {
+			with(func(id *Identity) { id.Chain = slices.Repeat([]*certs.Certificate{sub.cert}, 6) }),
+			"too large",
+		},
 		"its own root":     {below(keyPair{}.issue("other", smx509.KeyUsageCertSign)), "no path"},
 		"issued by a leaf": {below(keyPair{clientID.Sign, clientID.SignKey}), "no path"},
-		"expired":          {root.identity("server", func(c *smx509.Certificate) { c.NotAfter = time.Unix(1e9, 0) }), "not in force"},
-		"for mail":         {root.identity("server", forMail), "extended key usage"},
-		"CA for mail":      {below(root.issue("sub", smx509.KeyUsageCertSign, forMail)), "extended key usage"},
+		"expired": {
+			root.identity("server", func(c *smx509.Certificate) { c.NotAfter = time.Unix(1e9, 0) }),
+			"not in force",
+		},
+		"for mail":    {root.identity("server", forMail), "extended key usage"},
+		"CA for mail": {below(root.issue("sub", smx509.KeyUsageCertSign, forMail)), "extended key usage"},
 		"one key": {with(func(id *Identity) {
 			id.Encrypt = root.certify("server", smx509.KeyUsageKeyEncipherment, id.SignKey.CryptoSigner().Public())
 		}), "same key"},
 	} {
 		check := func(judge *Conn, err error) {
-			if (err == nil) != (tt.want == "") || (err != nil && (!strings.Contains(err.Error(), tt.want) || judge.State().Peer != nil)) {
+			if (err == nil) != (tt.want == "") ||
+				(err != nil && (!strings.Contains(err.Error(), tt.want) || judge.State().Peer != nil)) {
 				t.Errorf("%s, judged by the client %t: Handshake() = %v, want %q", name, judge.client, err, tt.want)
 			}
 		}
@@ -175,29 +191,48 @@ func TestBadMessages(t *testing.T) {
 	answer := message(typeServerHello, marshalServerHello(random, GCM))
 	one := message(typeCertificate, vector24(vector24(serverID.Sign.Raw)))
 	two := message(typeCertificate, marshalCertificates(serverID))
-	exchange := message(typeClientKeyExchange, vector16(marshalCiphertext(must(serverID.EncryptKey.Public().Encrypt(newPremaster(), sm2sig.C1C3C2)))))
+	exchange := message(
+		typeClientKeyExchange,
+		vector16(marshalCiphertext(must(serverID.EncryptKey.Public().Encrypt(newPremaster(), sm2sig.C1C3C2)))),
+	)
 	change := plainRecord(recordChangeCipherSpec, 1)
 	for name, tt := range map[string]struct {
 		toClient bool
 		input    []byte
 		want     error
 	}{
-		"HTTP":                        {false, []byte("GET / HTTP/1.1\r\n"), ErrNotTLCP},
-		"foreign suites offered":      {false, message(typeClientHello, marshalClientHello(random, []Suite{0xc02f, 0xe011, 0xe019})), errNoSuite},
+		"HTTP": {false, []byte("GET / HTTP/1.1\r\n"), ErrNotTLCP},
+		"foreign suites offered": {
+			false,
+			message(typeClientHello, marshalClientHello(random, []Suite{0xc02f, 0xe011, 0xe019})),
+			errNoSuite,
+		},
 		"foreign suite chosen":        {true, message(typeServerHello, marshalServerHello(random, 0xc02f)), errNoSuite},
 		"client with one certificate": {false, slices.Concat(hello, one), errOneCertificate},
 		"server with one certificate": {true, slices.Concat(answer, one), errOneCertificate},
-		"server with none":            {true, slices.Concat(answer, message(typeCertificate, vector24(nil))), errOneCertificate},
-		"no Certificate":              {false, slices.Concat(hello, exchange), errUnexpected},
-		"no CertificateVerify":        {false, slices.Concat(hello, two, exchange, change), errUnexpected},
-		"no ServerKeyExchange":        {true, slices.Concat(answer, two, message(typeServerHelloDone, nil)), errUnexpected},
-		"early ChangeCipherSpec":      {true, slices.Concat(answer, change), errUnexpected},
-		"early data":                  {false, slices.Concat(hello, plainRecord(recordData, 1)), errUnexpected},
-		"trailing byte":               {false, message(typeClientHello, append(marshalClientHello(random, bothSuites), 0)), errMalformed},
-		"huge message":                {false, plainRecord(recordHandshake, typeClientHello, 1, 0, 0), errTooLarge},
-		"huge record":                 {false, []byte{recordHandshake, 1, 1, 0xff, 0xff}, errTooLarge},
-		"empty record":                {false, plainRecord(recordHandshake), errUnexpected},
-		"endless warnings":            {false, bytes.Repeat(plainRecord(recordAlert, warning, 90), 100), errUnexpected},
+		"server with none": {
+			true,
+			slices.Concat(answer, message(typeCertificate, vector24(nil))),
+			errOneCertificate,
+		},
+		"no Certificate":       {false, slices.Concat(hello, exchange), errUnexpected},
+		"no CertificateVerify": {false, slices.Concat(hello, two, exchange, change), errUnexpected},
+		"no ServerKeyExchange": {
+			true,
+			slices.Concat(answer, two, message(typeServerHelloDone, nil)),
+			errUnexpected,
+		},
+		"early ChangeCipherSpec": {true, slices.Concat(answer, change), errUnexpected},
+		"early data":             {false, slices.Concat(hello, plainRecord(recordData, 1)), errUnexpected},
+		"trailing byte": {
+			false,
+			message(typeClientHello, append(marshalClientHello(random, bothSuites), 0)),
+			errMalformed,
+		},
+		"huge message":     {false, plainRecord(recordHandshake, typeClientHello, 1, 0, 0), errTooLarge},
+		"huge record":      {false, []byte{recordHandshake, 1, 1, 0xff, 0xff}, errTooLarge},
+		"empty record":     {false, plainRecord(recordHandshake), errUnexpected},
+		"endless warnings": {false, bytes.Repeat(plainRecord(recordAlert, warning, 90), 100), errUnexpected},
 	} {
 		if err := play(tt.toClient, tt.input); !errors.Is(err, tt.want) {
 			t.Errorf("%s: Handshake() = %v, want %v", name, err, tt.want)
@@ -335,7 +370,11 @@ func FuzzHandshake(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, toClient bool, input []byte) {
 		// Each fuzzing process has its own CA, so any CA must do.
-		config := &Config{Identity: always(serverID), ClientAuth: OptionalClientCert, VerifyPeer: func(*Peer) error { return nil }}
+		config := &Config{
+			Identity:   always(serverID),
+			ClientAuth: OptionalClientCert,
+			VerifyPeer: func(*Peer) error { return nil },
+		}
 		c := Server(script{input: bytes.NewReader(input)}, config)
 		c.client = toClient
 		if c.Handshake() == nil {

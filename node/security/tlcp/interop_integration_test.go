@@ -46,10 +46,21 @@ func TestWiresharkDecrypts(t *testing.T) {
 
 		h := &handshake{Conn: Server(script{input: bytes.NewReader(flights[2])}, sc)}
 		must(h.read(typeCertificate))
-		premaster := must(serverID.EncryptKey.Decrypt(must(parseCiphertext(must(h.readVector(typeClientKeyExchange)))), sm2sig.C1C3C2))
+		premaster := must(serverID.EncryptKey.Decrypt(
+			must(parseCiphertext(must(h.readVector(typeClientKeyExchange)))),
+			sm2sig.C1C3C2,
+		))
 		dir := t.TempDir()
-		os.WriteFile(filepath.Join(dir, "keys"), fmt.Appendf(nil, "PMS_CLIENT_RANDOM %x %x\n", flights[0][11:43], premaster), 0o600)
-		cmd := exec.Command("sh", "-c", "text2pcap -q -D -T 50000,443 - capture && tshark -r capture -o tls.keylog_file:keys -O tls,http")
+		os.WriteFile(
+			filepath.Join(dir, "keys"),
+			fmt.Appendf(nil, "PMS_CLIENT_RANDOM %x %x\n", flights[0][11:43], premaster),
+			0o600,
+		)
+		cmd := exec.Command(
+			"sh",
+			"-c",
+			"text2pcap -q -D -T 50000,443 - capture && tshark -r capture -o tls.keylog_file:keys -O tls,http",
+		)
 		cmd.Dir = dir
 		cmd.Stdin = &dump
 		out, err := cmd.CombinedOutput()
@@ -63,7 +74,9 @@ func TestWiresharkDecrypts(t *testing.T) {
 
 func TestConformanceTongsuosPairs(t *testing.T) {
 	read := func(name string) *certs.Certificate {
-		return must(certs.ParsePEM(must(os.ReadFile(filepath.Join(conformance.Dir(t), "certs", "tongsuo", name+".crt")))))[0]
+		return must(
+			certs.ParsePEM(must(os.ReadFile(filepath.Join(conformance.Dir(t), "certs", "tongsuo", name+".crt")))),
+		)[0]
 	}
 	for _, sign := range []string{"server", "client"} {
 		for _, encrypt := range []string{"server", "client"} {

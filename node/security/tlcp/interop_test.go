@@ -16,11 +16,24 @@ import (
 func gmtlsConfig(name string) *gmtls.Config {
 	pool := theirx509.NewCertPool()
 	pool.AddCert(must(theirx509.ParseCertificate(root.cert.Raw)))
-	config := &gmtls.Config{GMSupport: &gmtls.GMSupport{}, RootCAs: pool, ClientCAs: pool, ServerName: "server", CipherSuites: []uint16{uint16(CBC)}}
+	config := &gmtls.Config{
+		GMSupport:    &gmtls.GMSupport{},
+		RootCAs:      pool,
+		ClientCAs:    pool,
+		ServerName:   "server",
+		CipherSuites: []uint16{uint16(CBC)},
+	}
 	for _, usage := range []smx509.KeyUsage{smx509.KeyUsageDigitalSignature, smx509.KeyUsageKeyEncipherment} {
 		key := must(theirsm2.GenerateKey(rand.Reader))
-		cert := root.certify(name, usage, must(smx509.ParsePKIXPublicKey(must(theirx509.MarshalSm2PublicKey(&key.PublicKey)))).(*ecdsa.PublicKey))
-		config.Certificates = append(config.Certificates, gmtls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key})
+		cert := root.certify(
+			name,
+			usage,
+			must(smx509.ParsePKIXPublicKey(must(theirx509.MarshalSm2PublicKey(&key.PublicKey)))).(*ecdsa.PublicKey),
+		)
+		config.Certificates = append(config.Certificates, gmtls.Certificate{
+			Certificate: [][]byte{cert.Raw},
+			PrivateKey:  key,
+		})
 	}
 	return config
 }

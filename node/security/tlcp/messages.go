@@ -61,7 +61,10 @@ func marshalServerHello(random []byte, suite Suite) []byte {
 func readHelloStart(s *cryptobyte.String) (random []byte, err error) {
 	var v uint16
 	var session cryptobyte.String
-	if !s.ReadUint16(&v) || !s.ReadBytes(&random, randomSize) || !s.ReadUint8LengthPrefixed(&session) || len(session) > maxSessionID {
+	if !s.ReadUint16(&v) ||
+		!s.ReadBytes(&random, randomSize) ||
+		!s.ReadUint8LengthPrefixed(&session) ||
+		len(session) > maxSessionID {
 		return nil, errMalformed
 	}
 	if v != version {
@@ -185,9 +188,17 @@ func marshalCiphertext(c []byte) []byte {
 func parseCiphertext(s cryptobyte.String) ([]byte, error) {
 	var fields cryptobyte.String
 	var x, y, c3, c2 []byte
-	if !s.ReadASN1(&fields, asn1.SEQUENCE) || !s.Empty() || !fields.ReadASN1Integer(&x) || !fields.ReadASN1Integer(&y) ||
-		!fields.ReadASN1Bytes(&c3, asn1.OCTET_STRING) || !fields.ReadASN1Bytes(&c2, asn1.OCTET_STRING) || !fields.Empty() ||
-		len(x) > 32 || len(y) > 32 || len(c3) != macSize || len(c2) != secretSize {
+	if !s.ReadASN1(&fields, asn1.SEQUENCE) ||
+		!s.Empty() ||
+		!fields.ReadASN1Integer(&x) ||
+		!fields.ReadASN1Integer(&y) ||
+		!fields.ReadASN1Bytes(&c3, asn1.OCTET_STRING) ||
+		!fields.ReadASN1Bytes(&c2, asn1.OCTET_STRING) ||
+		!fields.Empty() ||
+		len(x) > 32 ||
+		len(y) > 32 ||
+		len(c3) != macSize ||
+		len(c2) != secretSize {
 		return nil, errMalformed
 	}
 	return slices.Concat([]byte{4}, make([]byte, 32-len(x)), x, make([]byte, 32-len(y)), y, c3, c2), nil

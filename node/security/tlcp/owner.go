@@ -27,7 +27,10 @@ func oneOwner(sign, encrypt *certs.Certificate) bool {
 	}
 	signName, signRest := splitSubject(sign)
 	encryptName, encryptRest := splitSubject(encrypt)
-	if sign.Issuer() != encrypt.Issuer() || signName == "" || encryptName == "" || !reflect.DeepEqual(signRest, encryptRest) {
+	if sign.Issuer() != encrypt.Issuer() ||
+		signName == "" ||
+		encryptName == "" ||
+		!reflect.DeepEqual(signRest, encryptRest) {
 		return false
 	}
 	hosts := hostsOf(sign)
@@ -62,10 +65,13 @@ func differInRole(sign, encrypt string) bool {
 		sign = sign[1:]
 		encrypt = encrypt[1:]
 	}
-	return slices.ContainsFunc([][2]string{{"sign", "enc"}, {"sign", "encrypt"}, {"签名", "加密"}}, func(words [2]string) bool {
-		rest, found := strings.CutPrefix(sign, words[0])
-		return found && encrypt == words[1]+rest
-	})
+	return slices.ContainsFunc(
+		[][2]string{{"sign", "enc"}, {"sign", "encrypt"}, {"签名", "加密"}},
+		func(words [2]string) bool {
+			rest, found := strings.CutPrefix(sign, words[0])
+			return found && encrypt == words[1]+rest
+		},
+	)
 }
 
 // hostsOf returns the sorted DNS names and IP addresses among the alternative names.

@@ -35,12 +35,22 @@ func TestPairWithTwoNames(t *testing.T) {
 		issuer        keyPair // of the encryption certificate
 		want          error
 	}{
-		"Tongsuo's recipe":      {named("O", "server sign"), named("O", "server enc"), root, nil},
-		"the role inside":       {named("O", "Design Sign SM2"), named("O", "design Encrypt SM2"), root, nil},
-		"the role in Chinese":   {named("O", "窗口签名证书"), named("O", "窗口加密证书"), root, nil},
-		"the same hosts":        {named("O", "A", "10.0.0.1", "a", "b"), named("O", "B", "b", "a", "10.0.0.1"), root, nil},
-		"no hosts":              {named("O", "A"), named("O", "B"), root, ErrTwoOwners},
-		"only a shared host":    {named("O", "A", "front", "10.0.0.1"), named("O", "B", "front", "10.0.0.2"), root, ErrTwoOwners},
+		"Tongsuo's recipe":    {named("O", "server sign"), named("O", "server enc"), root, nil},
+		"the role inside":     {named("O", "Design Sign SM2"), named("O", "design Encrypt SM2"), root, nil},
+		"the role in Chinese": {named("O", "窗口签名证书"), named("O", "窗口加密证书"), root, nil},
+		"the same hosts": {
+			named("O", "A", "10.0.0.1", "a", "b"),
+			named("O", "B", "b", "a", "10.0.0.1"),
+			root,
+			nil,
+		},
+		"no hosts": {named("O", "A"), named("O", "B"), root, ErrTwoOwners},
+		"only a shared host": {
+			named("O", "A", "front", "10.0.0.1"),
+			named("O", "B", "front", "10.0.0.2"),
+			root,
+			ErrTwoOwners,
+		},
 		"another server":        {named("O", "a sign"), named("O", "b enc"), root, ErrTwoOwners},
 		"another number":        {named("O", "sign 1"), named("O", "enc 2"), root, ErrTwoOwners},
 		"the roles swapped":     {named("O", "a enc"), named("O", "a sign"), root, ErrTwoOwners},

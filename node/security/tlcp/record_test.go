@@ -50,7 +50,10 @@ func TestKnownAnswers(t *testing.T) {
 			r.sequence = 258
 			check("plain", must(r.record(recordData)))
 			if suite == GCM { // CBC has a random IV
-				check(side+suite.String(), (&direction{protection: p, sequence: 258}).appendRecords(nil, recordData, known("plain")))
+				check(
+					side+suite.String(),
+					(&direction{protection: p, sequence: 258}).appendRecords(nil, recordData, known("plain")),
+				)
 			}
 		}
 	}
@@ -153,7 +156,14 @@ func TestRecordCutInTwo(t *testing.T) {
 
 func TestBadRecordsEndTheConnection(t *testing.T) {
 	for _, suite := range bothSuites {
-		for _, name := range []string{"changed", "repeated", "dropped", "made into two", "forged close_notify", "renegotiation"} {
+		for _, name := range []string{
+			"changed",
+			"repeated",
+			"dropped",
+			"made into two",
+			"forged close_notify",
+			"renegotiation",
+		} {
 			client, server := connect(t, suite)
 			next := func(kind byte) []byte { return client.out.appendRecords(nil, kind, []byte("hello")) }
 			first := next(recordData)
@@ -182,7 +192,8 @@ func TestBadRecordsEndTheConnection(t *testing.T) {
 			_, writing := server.Write(got)
 			_, told := io.ReadAll(client)
 			if string(got) != "hello" || err != want || again != want || writing == nil || told != want.alert {
-				t.Errorf("%v, %s: read %q, %v, then %v; writing: %v; the client sees %v", suite, name, got, err, again, writing, told)
+				t.Errorf("%v, %s: read %q, %v, then %v; writing: %v; the client sees %v",
+					suite, name, got, err, again, writing, told)
 			}
 		}
 	}

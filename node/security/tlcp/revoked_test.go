@@ -35,7 +35,8 @@ func TestRevokedKeyFailsTheHandshake(t *testing.T) {
 			owner, other = other, owner
 		}
 		if !errors.Is(other, ErrRevoked) || !errors.Is(owner, certificateRevoked) {
-			t.Errorf("revoking %s: its owner gets %v and the other side %v, want the alert and ErrRevoked", name, owner, other)
+			t.Errorf("revoking %s: its owner gets %v and the other side %v, want the alert and ErrRevoked",
+				name, owner, other)
 		}
 	}
 }

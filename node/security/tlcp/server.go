@@ -62,7 +62,9 @@ func (h *handshake) readClientKeyExchange() error {
 	// A random secret replaces a bad one. The handshake then fails at Finished, as it does for any client that does not know the
 	// plaintext (RFC 5246, 7.4.7.1).
 	premaster := newPremaster()
-	decrypted, err := h.withKey(func() ([]byte, error) { return h.identity.EncryptKey.Decrypt(ciphertext, sm2sig.C1C3C2) })
+	decrypted, err := h.withKey(func() ([]byte, error) {
+		return h.identity.EncryptKey.Decrypt(ciphertext, sm2sig.C1C3C2)
+	})
 	if err != nil && !errors.Is(err, sm2sig.ErrDecryption) {
 		return failure{internalError, err}
 	}

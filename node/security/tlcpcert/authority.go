@@ -34,7 +34,12 @@ type Authority struct {
 // NewAuthority certifies key as a root CA for ten years.
 func NewAuthority(name string, key *sm2sig.PrivateKey, now time.Time) (*Authority, error) {
 	from := trust.TimeOf(now.Add(-slack))
-	der, err := certs.SelfSigned(rand.Reader, certs.Template{CommonName: name, CA: true, NotBefore: from, NotAfter: from.Add(certs.MaxValidity)}, key)
+	der, err := certs.SelfSigned(rand.Reader, certs.Template{
+		CommonName: name,
+		CA:         true,
+		NotBefore:  from,
+		NotAfter:   from.Add(certs.MaxValidity),
+	}, key)
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,8 @@ import (
 
 // Paths names the files of one side. Either the pair with its keys or the CA may be empty.
 type Paths struct {
-	Certificate string `yaml:"certificate,omitempty"` // PEM: the signing certificate, the encryption certificate, any intermediates
+	// PEM: the signing certificate, the encryption certificate, any intermediates
+	Certificate string `yaml:"certificate,omitempty"`
 	SignKey     string `yaml:"signKey,omitempty"`
 	EncryptKey  string `yaml:"encryptKey,omitempty"`
 	CA          string `yaml:"ca,omitempty"` // PEM: the CAs of the other side, and revoked keys
@@ -46,7 +47,12 @@ func Beside(certificate, ca string) Paths {
 		return Paths{CA: ca}
 	}
 	stem := strings.TrimSuffix(certificate, ".pem")
-	return Paths{Certificate: certificate, SignKey: stem + "-sign-key.pem", EncryptKey: stem + "-encrypt-key.pem", CA: ca}
+	return Paths{
+		Certificate: certificate,
+		SignKey:     stem + "-sign-key.pem",
+		EncryptKey:  stem + "-encrypt-key.pem",
+		CA:          ca,
+	}
 }
 
 // Files returns the fields that name a file. p may be nil.
@@ -54,7 +60,9 @@ func (p *Paths) Files() []*string {
 	if p == nil {
 		return nil
 	}
-	return slices.DeleteFunc([]*string{&p.Certificate, &p.SignKey, &p.EncryptKey, &p.CA}, func(path *string) bool { return *path == "" })
+	return slices.DeleteFunc([]*string{&p.Certificate, &p.SignKey, &p.EncryptKey, &p.CA}, func(path *string) bool {
+		return *path == ""
+	})
 }
 
 // Config configures Files.
@@ -117,7 +125,8 @@ func (f *Files) CheckValidity() error { return f.checkValidity(f.current().ident
 func (f *Files) checkValidity(id *tlcp.Identity) error {
 	for _, c := range certificatesOf(id) {
 		if !c.InForce(trust.TimeOf(time.Now())) {
-			return fmt.Errorf("the certificate in %s is valid from %s to %s only", f.cfg.Certificate, c.NotBefore, c.NotAfter)
+			return fmt.Errorf("the certificate in %s is valid from %s to %s only",
+				f.cfg.Certificate, c.NotBefore, c.NotAfter)
 		}
 	}
 	return nil
@@ -126,15 +135,30 @@ func (f *Files) checkValidity(id *tlcp.Identity) error {
 // Deadlines returns the expiry of the pair and then of the CA, as far as they are configured.
 func (f *Files) Deadlines(own trust.Province) (all []expiry.Deadline) {
 	add := func(c *certs.Certificate, name, remedy string) {
-		all = append(all, expiry.Deadline{Kind: expiry.TLCPCertificate, Province: own, Name: name, From: c.NotBefore, Until: c.NotAfter, Remedy: remedy})
+		all = append(all, expiry.Deadline{
+			Kind:     expiry.TLCPCertificate,
+			Province: own,
+			Name:     name,
+			From:     c.NotBefore,
+			Until:    c.NotAfter,
+			Remedy:   remedy,
+		})
 	}
 	byEnd := func(a, b *certs.Certificate) int { return cmp.Compare(a.NotAfter, b.NotAfter) }
 	c := f.current()
 	if c.identity != nil {
-		add(slices.MinFunc(certificatesOf(c.identity), byEnd), "certificate pair of "+f.cfg.Setting, "`hutong province key rotate certificates` issues new ones, which nodes load without a restart")
+		add(
+			slices.MinFunc(certificatesOf(c.identity), byEnd),
+			"certificate pair of "+f.cfg.Setting,
+			"`hutong province key rotate certificates` issues new ones, which nodes load without a restart",
+		)
 	}
 	if len(c.Roots) > 0 { // the other CAs are being replaced
-		add(slices.MaxFunc(c.Roots, byEnd), "trusted CA of "+f.cfg.Setting, "docs/operate/assessment.md describes how to replace it")
+		add(
+			slices.MaxFunc(c.Roots, byEnd),
+			"trusted CA of "+f.cfg.Setting,
+			"docs/operate/assessment.md describes how to replace it",
+		)
 	}
 	return all
 }
@@ -189,7 +213,8 @@ func (f *Files) load() (err error) {
 	if f.cfg.CA != "" || len(c.Roots) > 0 {
 		c.authorities = tlcp.NewAuthorities(c.Roots, c.Revoked...)
 	}
-	if old != nil && len(c.Revoked) > 0 { // a fault in the own pair or a slow key server must not keep a thief connected
+	// a fault in the own pair or a slow key server must not keep a thief connected
+	if old != nil && len(c.Revoked) > 0 {
 		kept := Trusted{old.Roots, slices.Concat(old.Revoked, c.Revoked)}
 		f.content.Store(&content{kept, old.identity, tlcp.NewAuthorities(kept.Roots, kept.Revoked...)})
 	}

@@ -27,7 +27,8 @@ func TestReload(t *testing.T) {
 		encrypt := first.EncryptKey.Public()
 		replace := func(text []byte) {
 			time.Sleep(time.Second) // fake time
-			if os.WriteFile(paths.Certificate, text, 0o600) != nil || os.Chtimes(paths.Certificate, time.Now(), time.Now()) != nil {
+			if os.WriteFile(paths.Certificate, text, 0o600) != nil ||
+				os.Chtimes(paths.Certificate, time.Now(), time.Now()) != nil {
 				t.Fatal("cannot replace the pair")
 			}
 		}
@@ -67,10 +68,19 @@ func TestCAFileArrivesBeforeItsSignature(t *testing.T) {
 			return text
 		}
 		sign := func(serial uint64) []byte {
-			s := signedfile.Statement{Subject: "node", Serial: serial, Files: trusttest.Must(signedfile.Describe("", []string{ca.File}))}
+			s := signedfile.Statement{
+				Subject: "node",
+				Serial:  serial,
+				Files:   trusttest.Must(signedfile.Describe("", []string{ca.File})),
+			}
 			return write(main, trusttest.Must(signedfile.Sign([]byte("a: b\n"), s, key)))
 		}
-		v := trusttest.Must(signedfile.Open(signedfile.Config{Path: main, Subject: "node", Text: sign(1), Serials: main + ".serials"}))
+		v := trusttest.Must(signedfile.Open(signedfile.Config{
+			Path:    main,
+			Subject: "node",
+			Text:    sign(1),
+			Serials: main + ".serials",
+		}))
 		f := trusttest.Must(tlcpcert.Open(tlcpcert.Config{Paths: tlcpcert.Paths{CA: ca.File}, Signed: v}))
 		old := f.Authorities()
 		write(ca.File, append(ca.PEM(), tlcpcerttest.New(t).PEM()...))
@@ -102,7 +112,13 @@ func TestRenewalWaitsForTheKeyServer(t *testing.T) {
 		first := f.Identity()
 		time.Sleep(time.Second) // fake time
 		renewed := trusttest.Must(ca.Authority.Issue(s, first.SignKey.Public(), first.EncryptKey.Public(), time.Now()))
-		trusttest.Must(0, errors.Join(os.WriteFile(paths.Certificate, renewed, 0o600), os.Chtimes(paths.Certificate, time.Now(), time.Now())))
+		trusttest.Must(
+			0,
+			errors.Join(
+				os.WriteFile(paths.Certificate, renewed, 0o600),
+				os.Chtimes(paths.Certificate, time.Now(), time.Now()),
+			),
+		)
 		away = true
 		if f.Identity() != first {
 			t.Fatal("the pair changed without its keys")

@@ -28,14 +28,21 @@ func MakeRequest(name string, sign *sm2sig.PrivateKey, encrypt *sm2sig.PublicKey
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(pem.EncodeToMemory(&pem.Block{Type: requestType, Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: keyType, Bytes: encrypt.Bytes()})), nil
+	return slices.Concat(pem.EncodeToMemory(&pem.Block{Type: requestType, Bytes: der}), pem.EncodeToMemory(&pem.Block{
+		Type:  keyType,
+		Bytes: encrypt.Bytes(),
+	})), nil
 }
 
 // ParseRequest parses the result of MakeRequest and verifies its signature.
 func ParseRequest(text []byte) (r Request, err error) {
 	first, rest := pem.Decode(text)
 	second, rest := pem.Decode(rest)
-	if first == nil || first.Type != requestType || second == nil || second.Type != keyType || len(bytes.TrimSpace(rest)) > 0 {
+	if first == nil ||
+		first.Type != requestType ||
+		second == nil ||
+		second.Type != keyType ||
+		len(bytes.TrimSpace(rest)) > 0 {
 		return r, errors.New("want a certificate request and a public key, as `hutong keys request` writes them")
 	}
 	if r.Sign, err = certs.RequestKey(first.Bytes); err != nil {

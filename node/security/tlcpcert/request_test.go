@@ -38,10 +38,15 @@ func TestParseRequest(t *testing.T) {
 }
 
 func FuzzParseRequest(f *testing.F) {
-	block, key := pem.Decode(trusttest.Must(tlcpcert.MakeRequest("counter", trusttest.NewKey(), trusttest.NewKey().Public())))
+	block, key := pem.Decode(
+		trusttest.Must(tlcpcert.MakeRequest("counter", trusttest.NewKey(), trusttest.NewKey().Public())),
+	)
 	f.Add(block.Bytes)
 	f.Fuzz(func(t *testing.T, der []byte) {
-		r, err := tlcpcert.ParseRequest(slices.Concat(pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: der}), key))
+		r, err := tlcpcert.ParseRequest(slices.Concat(
+			pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: der}),
+			key,
+		))
 		if err == nil && (r.Sign == nil || r.Sign.Equal(r.Encrypt)) {
 			t.Errorf("ParseRequest(%x) = %v, want two keys", der, r)
 		}

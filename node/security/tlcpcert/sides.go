@@ -48,9 +48,13 @@ func (f *Files) ServerConfig(requireCertificate bool) *tlcp.Config {
 	c.Failed = func(remote net.Addr, err error) {
 		switch {
 		case errors.Is(err, sm2sig.ErrUnavailable):
-			own.Do(func() { f.cfg.Logger.Error("no client can connect while the TLCP keys are unavailable", "error", err) })
+			own.Do(func() {
+				f.cfg.Logger.Error("no client can connect while the TLCP keys are unavailable", "error", err)
+			})
 		case !errors.Is(err, io.EOF): // a probe of the port
-			others.Do(func() { f.cfg.Logger.Info("a client's TLCP handshake failed", "from", remote.String(), "error", err) })
+			others.Do(func() {
+				f.cfg.Logger.Info("a client's TLCP handshake failed", "from", remote.String(), "error", err)
+			})
 		}
 	}
 	return c

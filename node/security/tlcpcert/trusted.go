@@ -17,7 +17,9 @@ const maxBytes = 256 << 10 // about 1,900 revoked keys
 // A revoked key is a PEM block with one line: the key's id in hexadecimal. That is also valid base64, so OpenSSL skips the block.
 const revokedBlock = "-----BEGIN HUTONG REVOKED KEY-----\n%s\n-----END HUTONG REVOKED KEY-----\n"
 
-var revokedSyntax = regexp.MustCompile(`-----BEGIN HUTONG REVOKED KEY-----\r?\n([0-9a-f]{64})\r?\n-----END HUTONG REVOKED KEY-----`)
+var revokedSyntax = regexp.MustCompile(
+	`-----BEGIN HUTONG REVOKED KEY-----\r?\n([0-9a-f]{64})\r?\n-----END HUTONG REVOKED KEY-----`,
+)
 
 // Trusted is the content of Paths.CA.
 //

@@ -64,7 +64,10 @@ func TestRevocationAppliesDespiteABadPair(t *testing.T) {
 		if err := f.Authorities().Verify(thief, false, time.Now()); err != nil {
 			t.Fatal(err)
 		}
-		mustWrite(t, ca.File, trusttest.Must(tlcpcert.Revoke(ca.PEM(), []trust.KeyID{thief.Sign.SigningKey(), own.Sign.SigningKey()})))
+		mustWrite(t, ca.File, trusttest.Must(tlcpcert.Revoke(ca.PEM(), []trust.KeyID{
+			thief.Sign.SigningKey(),
+			own.Sign.SigningKey(),
+		})))
 		time.Sleep(time.Second) // fake time
 		err := f.Authorities().Verify(thief, false, time.Now())
 		if !errors.Is(err, tlcp.ErrRevoked) || f.Identity() != own {

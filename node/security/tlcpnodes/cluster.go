@@ -33,7 +33,11 @@ func OpenCluster(cfg tlcpcert.Config, own trust.Province, node string) (*Cluster
 
 // whileInForce returns the nearest time at which the pair is in force. Files reports the dates by itself.
 func whileInForce(id *tlcp.Identity) time.Time {
-	return min(max(trust.TimeOf(time.Now()), id.Sign.NotBefore, id.Encrypt.NotBefore), id.Sign.NotAfter, id.Encrypt.NotAfter).Std()
+	return min(
+		max(trust.TimeOf(time.Now()), id.Sign.NotBefore, id.Encrypt.NotBefore),
+		id.Sign.NotAfter,
+		id.Encrypt.NotAfter,
+	).Std()
 }
 
 // Expires implements transport.Channel.

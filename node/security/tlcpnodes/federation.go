@@ -32,7 +32,12 @@ type listedRoots struct {
 
 // OpenFederation loads the files. The pair must name the given node. The optional CAs, except private ones, may certify the nodes of
 // every admitted province. Each handshake calls accepted, which returns the national list or nil.
-func OpenFederation(cfg tlcpcert.Config, own trust.Province, node string, accepted func() *national.Document) (*Federation, error) {
+func OpenFederation(
+	cfg tlcpcert.Config,
+	own trust.Province,
+	node string,
+	accepted func() *national.Document,
+) (*Federation, error) {
 	cfg.Setting = "tlcp-federation"
 	cfg.Check = func(id *tlcp.Identity, _ *tlcp.Authorities) error { return checkOwn(pairOf(id), own, node) }
 	files, err := tlcpcert.Open(cfg)
@@ -63,7 +68,10 @@ func (f *Federation) CheckIssuer() error {
 	if err == nil || f.Authorities().Verify(pairOf(id), true, whileInForce(id)) == nil {
 		return nil
 	}
-	return fmt.Errorf("the issuer of the pair in tlcp-federation.pem is neither in its file nor in tlcp-federation-ca.pem: %w", err)
+	return fmt.Errorf(
+		"the issuer of the pair in tlcp-federation.pem is neither in its file nor in tlcp-federation-ca.pem: %w",
+		err,
+	)
 }
 
 // Warnings reports it if the own pair fails the checks of other provinces under the accepted national list. f may be nil.
@@ -95,7 +103,8 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 	}
 	entry, ok := list.Province(code)
 	if !ok || (entry.Status != national.Admitted && !server) {
-		return "", fmt.Errorf("the TLCP certificates are for %s, which national list %d does not admit", code, list.Sequence)
+		return "", fmt.Errorf("the TLCP certificates are for %s, which national list %d does not admit",
+			code, list.Sequence)
 	}
 	// A private CA has no CAs below it, so its name says whose nodes it may certify. Paths match issuers by their canonical name,
 	// which is in lower case, so this check must read the same form.
@@ -104,7 +113,9 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 		return "", fmt.Errorf("the private CA of %.20q cannot certify a node of %s", owner, code)
 	}
 	if entry.CAKey != nil {
-		pinned := slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool { return ca.SigningKey() != entry.CAKey.ID() })
+		pinned := slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool {
+			return ca.SigningKey() != entry.CAKey.ID()
+		})
 		if tlcp.NewAuthorities(pinned).Verify(&tlcp.Peer{Sign: p.Sign, Encrypt: p.Encrypt}, server, now) == nil {
 			return code, nil
 		}
@@ -115,7 +126,9 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 	// The CAs of all provinces lead to the same roots. The coordinator writes the province's name into each.
 	own := *p
 	name := certs.ShortName(entry.NameZH)
-	own.Chain = slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool { return attribute(ca.RawSubject, organization) != name })
+	own.Chain = slices.DeleteFunc(slices.Clone(p.Chain), func(ca *certs.Certificate) bool {
+		return attribute(ca.RawSubject, organization) != name
+	})
 	err = f.rootsOf(list).Verify(&own, server, now)
 	if outside := f.Authorities(); outside != nil && err != nil && outside.Verify(p, server, now) == nil {
 		return code, nil
@@ -129,7 +142,8 @@ func (f *Federation) verify(p *tlcp.Peer, server bool, now time.Time) (trust.Pro
 func (f *Federation) rootsOf(list *national.Document) *tlcp.Authorities {
 	roots := f.roots.Load()
 	if roots == nil || roots.list != list.Digest {
-		cas := slices.DeleteFunc(slices.Clone(list.Roots), func(c *certs.Certificate) bool { return !c.CA }) // a single signer is no node
+		// a single signer is no node
+		cas := slices.DeleteFunc(slices.Clone(list.Roots), func(c *certs.Certificate) bool { return !c.CA })
 		roots = &listedRoots{list.Digest, tlcp.NewAuthorities(cas)}
 		f.roots.Store(roots)
 	}

@@ -32,16 +32,20 @@ func Subject(p trust.Province, id string) tlcpcert.Subject {
 }
 
 var (
-	errPurpose = errors.New("a node's TLCP certificates must have the purposes serverAuth and clientAuth, and none that signs credentials")
-	errName    = errors.New("a node's TLCP certificates must have the common name hutong-node://PROVINCE/ID")
+	errPurpose = errors.New(
+		"a node's TLCP certificates must have the purposes serverAuth and clientAuth, and none that signs credentials",
+	)
+	errName = errors.New("a node's TLCP certificates must have the common name hutong-node://PROVINCE/ID")
 )
 
 // nodeOf returns the node that a pair names. An authority chooses its own name and has the same CA, so only the purposes separate the
 // two: no certificate passes both here and in a verdict.
 func nodeOf(p *tlcp.Peer) (trust.Province, string, error) {
 	for _, c := range p.Leaves() {
-		if !slices.Contains(c.ExtendedKeyUsage, tlcpcert.ServerAuth) || !slices.Contains(c.ExtendedKeyUsage, tlcpcert.ClientAuth) ||
-			c.CanSign(certs.SignDocuments) == nil || c.CanSign(certs.StampTime) == nil {
+		if !slices.Contains(c.ExtendedKeyUsage, tlcpcert.ServerAuth) ||
+			!slices.Contains(c.ExtendedKeyUsage, tlcpcert.ClientAuth) ||
+			c.CanSign(certs.SignDocuments) == nil ||
+			c.CanSign(certs.StampTime) == nil {
 			return "", "", errPurpose
 		}
 		if c.Subject() != p.Sign.Subject() { // nodes are known by their names, so shared hosts do not make a pair
@@ -83,7 +87,9 @@ func attribute(der []byte, kind asn1.ObjectIdentifier) (text string) {
 	if rest, err := asn1.Unmarshal(der, &name); err != nil || len(rest) > 0 {
 		return ""
 	}
-	found := slices.DeleteFunc(slices.Concat(name...), func(a pkix.AttributeTypeAndValue) bool { return !a.Type.Equal(kind) })
+	found := slices.DeleteFunc(slices.Concat(name...), func(a pkix.AttributeTypeAndValue) bool {
+		return !a.Type.Equal(kind)
+	})
 	if len(found) == 1 {
 		text, _ = found[0].Value.(string)
 	}

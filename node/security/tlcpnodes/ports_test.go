@@ -32,7 +32,11 @@ import (
 )
 
 func TestCluster(t *testing.T) {
-	f := trusttest.Must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Nodes: 2, TLCP: true}}}))
+	f := trusttest.Must(nodetest.New(nodetest.Plan{
+		Sockets:  true,
+		Dir:      t.TempDir(),
+		Clusters: []nodetest.ClusterPlan{{Province: "310000", Nodes: 2, TLCP: true}},
+	}))
 	ca := tlcpcerttest.New(t)
 	other := tlcpcerttest.New(t)
 	if err := os.WriteFile(other.File, append(other.PEM(), ca.PEM()...), 0o600); err != nil {
@@ -208,7 +212,9 @@ func TestFederation(t *testing.T) {
 		own := f.Nodes()[1].Config
 		files := tlcpcert.Config{Paths: *own.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
 		b, _ := open(t, 1, func(c *transport.Config) {
-			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, own.Code(), own.Node, func() *national.Document { return nil }))
+			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, own.Code(), own.Node, func() *national.Document {
+				return nil
+			}))
 		})
 		listed := b.Admitted()
 		b.Admit(admission.Derive(new(registry.View), own.Code(), b.Host().ID()))
@@ -226,7 +232,9 @@ func TestFederation(t *testing.T) {
 		own := f.Nodes()[0].Config
 		files := tlcpcert.Config{Paths: *own.Federation.TLCP, LoadKey: tlcpcerttest.LoadKey}
 		a, _ := open(t, 0, func(c *transport.Config) {
-			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, own.Code(), own.Node, func() *national.Document { return list }))
+			c.TLCP = trusttest.Must(tlcpnodes.OpenFederation(files, own.Code(), own.Node, func() *national.Document {
+				return list
+			}))
 		})
 		a.Admit(admission.Derive(&registry.View{National: list}, own.Code(), a.Host().ID()))
 		b, _ := open(t, 1, unchanged)
@@ -268,7 +276,11 @@ func TestFederation(t *testing.T) {
 
 // offer makes one round trip on the protocol for offers.
 func offer(t *testing.T, from, to *nodetest.FederationPort) error {
-	transport.Handle(to.Transport, wire.OfferProtocol, func(_ context.Context, _ transport.Caller, m *wire.Offer) (wire.Message, error) { return m, nil })
+	transport.Handle(
+		to.Transport,
+		wire.OfferProtocol,
+		func(_ context.Context, _ transport.Caller, m *wire.Offer) (wire.Message, error) { return m, nil },
+	)
 	return from.Request(t.Context(), to.Host().ID(), wire.OfferProtocol, new(wire.Offer), new(wire.Offer))
 }
 

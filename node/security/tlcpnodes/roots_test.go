@@ -22,7 +22,14 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 	named := selfSigned()
 	key := trusttest.NewKey()
 	w.Admit("310000").Entry.CAKey = named.Key.Public()
-	chained := &tlcpcert.Authority{Key: key, Certificate: w.Root.Certify(certs.Template{CommonName: "ca", Organization: w.Admit("330000").Entry.NameZH, CA: true}, key.Public())}
+	chained := &tlcpcert.Authority{
+		Key: key,
+		Certificate: w.Root.Certify(certs.Template{
+			CommonName:   "ca",
+			Organization: w.Admit("330000").Entry.NameZH,
+			CA:           true,
+		}, key.Public()),
+	}
 	list := w.NextNational(nil)
 	f := trusttest.Must(OpenFederation(tlcpcert.Config{}, "", "", func() *national.Document { return list }))
 	check := func(name string, p *tlcp.Peer, want bool) {
@@ -44,7 +51,11 @@ func TestCAKeysAndRevokedCAs(t *testing.T) {
 			Issuer:     w.Root.Certificate.RawSubject,
 			Series:     trust.Digest{1},
 			ThisUpdate: l.Issued,
-			Entries:    []national.Revocation{{Serial: national.SerialOf(chained.Certificate.SerialDER), Since: l.Issued - 60, Reason: certs.Superseded}},
+			Entries: []national.Revocation{{
+				Serial: national.SerialOf(chained.Certificate.SerialDER),
+				Since:  l.Issued - 60,
+				Reason: certs.Superseded,
+			}},
 		}}
 	})
 	check("a pair of a revoked CA", pair, false)

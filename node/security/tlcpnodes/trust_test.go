@@ -21,7 +21,11 @@ import (
 )
 
 func issue(ca *tlcpcert.Authority, s tlcpcert.Subject) *tlcp.Peer {
-	all := trusttest.Must(certs.ParsePEM(trusttest.Must(ca.Issue(s, trusttest.NewKey().Public(), trusttest.NewKey().Public(), time.Now()))))
+	all := trusttest.Must(
+		certs.ParsePEM(
+			trusttest.Must(ca.Issue(s, trusttest.NewKey().Public(), trusttest.NewKey().Public(), time.Now())),
+		),
+	)
 	return &tlcp.Peer{Sign: all[0], Encrypt: all[1], Chain: all[2:]}
 }
 
@@ -33,7 +37,15 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	w := trusttest.NewWorld(trusttest.Config{})
 	below := func(parent *trusttest.CA, name string) *tlcpcert.Authority {
 		key := trusttest.NewKey()
-		return &tlcpcert.Authority{Key: key, Certificate: parent.Certify(certs.Template{CommonName: "ca", Organization: name, CA: true, PathLen: -1}, key.Public())}
+		return &tlcpcert.Authority{
+			Key: key,
+			Certificate: parent.Certify(certs.Template{
+				CommonName:   "ca",
+				Organization: name,
+				CA:           true,
+				PathLen:      -1,
+			}, key.Public()),
+		}
 	}
 	asCA := func(a *tlcpcert.Authority) *trusttest.CA {
 		return &trusttest.CA{Certificate: a.Certificate, Key: a.Key}
@@ -43,11 +55,17 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	outside := tlcpcerttest.New(t)
 	list := w.NextNational(nil)
 	node := Subject(sh, "n1")
-	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: outside.File}}, zj, "", func() *national.Document { return list }))
+	f := trusttest.Must(OpenFederation(
+		tlcpcert.Config{Paths: tlcpcert.Paths{CA: outside.File}},
+		zj,
+		"",
+		func() *national.Document { return list },
+	))
 	check := func(name string, p *tlcp.Peer, at time.Time, want string) {
 		t.Helper()
 		got, err := f.verify(p, true, at)
-		if (want == "" && (err != nil || got != sh)) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
+		if (want == "" && (err != nil || got != sh)) ||
+			(want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 			t.Errorf("verify(%s) = %q, %v, want error %q", name, got, err, want)
 		}
 	}
@@ -66,9 +84,16 @@ func TestWhichPairsTheFederationTrusts(t *testing.T) {
 	mixed := *good
 	mixed.Encrypt = issue(shanghai, Subject(sh, "another")).Encrypt
 	check("another node's encryption certificate", &mixed, now, "common name")
-	for _, purposes := range [][]string{nil, {tlcpcert.ClientAuth}, {tlcpcert.ServerAuth, tlcpcert.ClientAuth, certs.DocumentSigning}} {
+	for _, purposes := range [][]string{
+		nil,
+		{tlcpcert.ClientAuth},
+		{tlcpcert.ServerAuth, tlcpcert.ClientAuth, certs.DocumentSigning},
+	} {
 		authority := *good
-		authority.Sign = asCA(shanghai).Certify(certs.Template{CommonName: node.Name, ExtendedKeyUsage: purposes}, trusttest.NewKey().Public())
+		authority.Sign = asCA(shanghai).Certify(
+			certs.Template{CommonName: node.Name, ExtendedKeyUsage: purposes},
+			trusttest.NewKey().Public(),
+		)
 		check("an authority with a node's name", &authority, now, "purposes")
 	}
 	for _, c := range []*certs.Certificate{good.Sign, good.Encrypt} {
@@ -100,7 +125,12 @@ func TestOpenChecksTheOwnPair(t *testing.T) {
 		own      trust.Province
 		node, ca string
 		ok       bool
-	}{{"310000", "n1", ca.File, true}, {"310000", "n2", ca.File, false}, {"330000", "n1", ca.File, false}, {"310000", "n1", tlcpcerttest.New(t).File, false}} {
+	}{
+		{"310000", "n1", ca.File, true},
+		{"310000", "n2", ca.File, false},
+		{"330000", "n1", ca.File, false},
+		{"310000", "n1", tlcpcerttest.New(t).File, false},
+	} {
 		cfg.CA = c.ca
 		if _, err := OpenCluster(cfg, c.own, c.node); (err == nil) != c.ok {
 			t.Errorf("OpenCluster(%+v) = %v", c, err)
@@ -131,7 +161,12 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	if err := os.WriteFile(file, private.PEM(), 0o600); err != nil || private.Certificate.PathLen != 0 {
 		t.Fatalf("writing the CA: %v; path length %d, want 0", err, private.Certificate.PathLen)
 	}
-	f := trusttest.Must(OpenFederation(tlcpcert.Config{Paths: tlcpcert.Paths{CA: file}}, "", "", func() *national.Document { return list }))
+	f := trusttest.Must(OpenFederation(
+		tlcpcert.Config{Paths: tlcpcert.Paths{CA: file}},
+		"",
+		"",
+		func() *national.Document { return list },
+	))
 	for code, want := range map[trust.Province]bool{"330000": true, "310000": false} {
 		if _, err := f.verify(issue(private, Subject(code, "n1")), true, time.Now()); (err == nil) != want {
 			t.Errorf("verify(a node of %s) = %v, want success %t", code, err, want)
@@ -139,7 +174,10 @@ func TestPrivateCACertifiesOnlyItsOwner(t *testing.T) {
 	}
 	// The CA chooses how a certificate spells its issuer, and a path accepts each of these spellings.
 	for _, name := range []string{"HUTONG-TLCP-330000", " hutong-tlcp-330000"} {
-		disguised := issue(trusttest.Must(tlcpcert.NewAuthority(name, private.Key, time.Now())), Subject("310000", "n1"))
+		disguised := issue(
+			trusttest.Must(tlcpcert.NewAuthority(name, private.Key, time.Now())),
+			Subject("310000", "n1"),
+		)
 		_, err := f.verify(disguised, true, time.Now())
 		if err == nil || !strings.Contains(err.Error(), "cannot certify") {
 			t.Errorf("verify(a node of 310000 with the issuer %q) = %v, want a refusal of the private CA", name, err)

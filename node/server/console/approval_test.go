@@ -45,7 +45,9 @@ func TestSummaryShowsALineWhateverItsRow(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	for _, want := range []string{"0000 1111", "a certificate", "0000 2222", "71/5", "0000 3333", "520000 …0000 9876", "2031"} {
+	for _, want := range []string{
+		"0000 1111", "a certificate", "0000 2222", "71/5", "0000 3333", "520000 …0000 9876", "2031",
+	} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("the summary lacks %q:\n%s", want, out)
 		}

@@ -109,7 +109,10 @@ func testCameraStops(_ *testing.T, p *browsertest.Page) {
 	for _, row := range []struct{ script, want string }{
 		{`{ const real = Date.now; Date.now = () => real() + 61_000; }`, "60 秒内没有读到"},
 		{`tracks.slice(-1)[0].dispatchEvent(new Event("ended"))`, "摄像头不能用"},
-		{`Object.defineProperty(document, "hidden", { value: true }); document.dispatchEvent(new Event("visibilitychange"))`, "离开本页时"},
+		{
+			`Object.defineProperty(document, "hidden", { value: true }); document.dispatchEvent(new Event("visibilitychange"))`,
+			"离开本页时",
+		},
 	} {
 		p.Press("摄像头扫码")
 		p.WaitText(".camera", "拿稳")
@@ -172,7 +175,10 @@ func TestSmallCopyFirst(t *testing.T) {
 		p.Keys(kb.F8)
 		p.WaitText(".receipt .result", "有效")
 		var got string
-		p.Eval(`Promise.all(sent.splice(0).map(({ body }) => createImageBitmap(body))).then((all) => all.map((image) => image.width).join())`, &got)
+		p.Eval(
+			`Promise.all(sent.splice(0).map(({ body }) => createImageBitmap(body))).then((all) => all.map((image) => image.width).join())`,
+			&got,
+		)
 		if got != want {
 			t.Errorf("for a code of %d pixels, the page sends pictures of width %s, want %s", side, got, want)
 		}

@@ -15,8 +15,10 @@ import (
 
 // A pageLoad is what the browser measured while it loaded the check page.
 type pageLoad struct {
-	Transferred, Decoded float64 // bytes of all files below /console/, without headers: browsers count those differently
-	Milliseconds         float64 // from the start of navigation until the page is painted and takes scans
+	// bytes of all files below /console/, without headers: browsers count those differently
+	Transferred, Decoded float64
+	// from the start of navigation until the page is painted and takes scans
+	Milliseconds float64
 }
 
 // loadCheckPage loads the page with an empty cache.

@@ -36,7 +36,12 @@ type counter struct {
 
 func newCounter(t testing.TB) *counter {
 	types := []string{"licence"}
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: types}}}}})
+	f := browsertest.Start(t, nodetest.Plan{
+		Clusters: []nodetest.ClusterPlan{{
+			Province:    "310000",
+			Authorities: []trusttest.Grant{{ID: "police", Types: types}},
+		}},
+	})
 	c := &counter{Federation: f, node: f.Nodes()[0]}
 	province := f.Provinces["310000"]
 	f.NextNational(func(l *national.List) {
@@ -65,12 +70,20 @@ func newCounter(t testing.TB) *counter {
 	}
 	claims := func(a *trusttest.Authority) qrcode.Claims {
 		claims := a.Claims()
-		claims.Face = []credential.Claim{{Name: "证照名称", Value: "机动车驾驶证"}, {Name: "持证主体", Value: counterHolder}, {Name: "准驾车型", Value: "C1"}}
+		claims.Face = []credential.Claim{
+			{Name: "证照名称", Value: "机动车驾驶证"},
+			{Name: "持证主体", Value: counterHolder},
+			{Name: "准驾车型", Value: "C1"},
+		}
 		return claims
 	}
 	withStatus := func(status statuslog.Status) string {
 		claims := claims(police)
-		trusttest.Must(c.node.Client.PushBatch(t.Context(), police.Token, police.NextBatch(trusttest.Event(claims.Handle, status))))
+		trusttest.Must(c.node.Client.PushBatch(
+			t.Context(),
+			police.Token,
+			police.NextBatch(trusttest.Event(claims.Handle, status)),
+		))
 		return police.Encode(claims)
 	}
 	for !strings.Contains(c.valid, "  ") { // the page must not join spaces
@@ -123,7 +136,10 @@ func counterPaste(p *browsertest.Page, text string) {
 
 // counterScan presses the keys of a US keyboard that produce text. key maps each character to what the operating system reports.
 func counterScan(p *browsertest.Page, text string, key func(string) string) {
-	codes := map[rune]string{' ': "Space", '$': "Digit4", '%': "Digit5", '*': "Digit8", '+': "Equal", '-': "Minus", '.': "Period", '/': "Slash", ':': "Semicolon"}
+	codes := map[rune]string{
+		' ': "Space", '$': "Digit4", '%': "Digit5", '*': "Digit8", '+': "Equal", '-': "Minus", '.': "Period",
+		'/': "Slash", ':': "Semicolon",
+	}
 	for _, c := range text {
 		code := codes[c]
 		letter := c >= 'A'

@@ -137,7 +137,10 @@ func (c *counter) testScanner(t *testing.T, p *browsertest.Page) {
 		return
 	}
 	// A text without the prefix of a code keeps its case.
-	p.Eval(`{ const send = fetch; window.sentBodies = []; fetch = (path, init) => (sentBodies.push(init?.body), send(path, init)); }`, nil)
+	p.Eval(
+		`{ const send = fetch; window.sentBodies = []; fetch = (path, init) => (sentBodies.push(init?.body), send(path, init)); }`,
+		nil,
+	)
 	p.Keys("aB_-.c" + kb.Enter)
 	p.Wait(`sentBodies.includes("aB_-.c")`)
 	p.WaitText(".verdict.unread", "没有读到证照")
@@ -240,10 +243,13 @@ func (c *counter) testReceipt(t *testing.T, p *browsertest.Page) {
 
 func (c *counter) wantPrinted(t *testing.T, p *browsertest.Page, want verdict.Result) {
 	var picture, pdf []byte
-	p.Run(chromedp.ScreenshotScale(".receipt", 3, &picture, chromedp.ByQuery), chromedp.ActionFunc(func(ctx context.Context) (err error) {
-		pdf, _, err = page.PrintToPDF().WithPreferCSSPageSize(true).Do(ctx)
-		return err
-	}))
+	p.Run(
+		chromedp.ScreenshotScale(".receipt", 3, &picture, chromedp.ByQuery),
+		chromedp.ActionFunc(func(ctx context.Context) (err error) {
+			pdf, _, err = page.PrintToPDF().WithPreferCSSPageSize(true).Do(ctx)
+			return err
+		}),
+	)
 	pages := bytes.Count(pdf, []byte("/MediaBox"))
 	a5 := bytes.Count(pdf, []byte("/MediaBox [0 0 420"))
 	if pages != 1 || a5 != 1 {
@@ -289,7 +295,8 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	p.Press("导出表格")
 	p.Wait(`(await lastBlob.text()).includes("\"'=request.json\"")`)
 
-	counterFile(t, dir, "codes.txt", []byte(strings.Repeat(c.valid+"\r\n", 200)+"\r\n"+c.indeterminate+"\r\n"+request)) // two requests
+	// two requests
+	counterFile(t, dir, "codes.txt", []byte(strings.Repeat(c.valid+"\r\n", 200)+"\r\n"+c.indeterminate+"\r\n"+request))
 	counterFile(t, dir, "empty.ofd", nil)
 	counterFile(t, dir, ".DS_Store", []byte("ignored"))
 	if browsertest.In(browsertest.Chromium87) {
@@ -299,7 +306,10 @@ func (c *counter) testFiles(t *testing.T, p *browsertest.Page) {
 	}
 	browsertest.Only(t, "drag a folder", browsertest.Chromium)
 	drag := &input.DragData{Items: []*input.DragDataItem{}, Files: []string{dir}, DragOperationsMask: 1}
-	p.Run(input.DispatchDragEvent(input.DragEnter, 300, 300, drag), input.DispatchDragEvent(input.DragOver, 300, 300, drag))
+	p.Run(
+		input.DispatchDragEvent(input.DragEnter, 300, 300, drag),
+		input.DispatchDragEvent(input.DragOver, 300, 300, drag),
+	)
 	p.WaitText(".drop", "松开即核验")
 	p.Audit("check-drop")
 	p.Eval("hold()", nil)
@@ -330,12 +340,16 @@ func (c *counter) testPDF(t *testing.T, p *browsertest.Page) {
 	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: by}).Data
 	p.Upload("#files", counterFile(t, dir, "issued.pdf", file))
 	p.WaitText(".verdict.open", "文件真实，由上海市公安局签章，未被改动；状态不明")
-	p.Wait(`!/目前有效|证照|长期/.test([...document.querySelectorAll(".verdict .face, .verdict .now, .verdict .facts")].map((e) => e.textContent).join())`)
+	p.Wait(
+		`!/目前有效|证照|长期/.test([...document.querySelectorAll(".verdict .face, .verdict .now, .verdict .facts")].map((e) => e.textContent).join())`,
+	)
 	p.Audit("check-pdf")
 	p.Press("打印回执")
 	p.WaitText(".receipt", "签章文件核验回执")
 
-	v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{Credential: base64.StdEncoding.EncodeToString(file)}))
+	v := trusttest.Must(c.node.Client.Verify(t.Context(), verdict.Request{
+		Credential: base64.StdEncoding.EncodeToString(file),
+	}))
 	v.Result = verdict.Invalid
 	v.Reasons = []verdict.Reason{verdict.CredentialRevoked.Reason()}
 	restore := p.Intercept("*/v1/verify*", 200, string(trusttest.Must(json.Marshal(map[string]any{"verdict": v}))))

@@ -32,7 +32,9 @@ func TestAProvincesOwnCode(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{
 		Queries: true,
 		Clusters: []nodetest.ClusterPlan{
-			{Province: "310000"}, {Province: "330000", Codes: true}, {Province: "440000", Store: "gbt36906", Codes: true},
+			{Province: "310000"},
+			{Province: "330000", Codes: true},
+			{Province: "440000", Store: "gbt36906", Codes: true},
 		},
 	})
 	v := &visit{T: t, here: f.Clusters[0].Nodes[0], store: f.Stores["440000"]}
@@ -98,5 +100,8 @@ func TestAProvincesOwnCode(t *testing.T) {
 	see("用办事单位的账号登录", "session-ended", 3)
 	p.SignIn(token)
 	see("所示证照目前有效", "chosen", 4)
-	p.Wait(fmt.Sprintf(`!(JSON.stringify([{ ...localStorage }, { ...sessionStorage }]) + document.body.innerHTML).includes(%q)`, code))
+	p.Wait(fmt.Sprintf(
+		`!(JSON.stringify([{ ...localStorage }, { ...sessionStorage }]) + document.body.innerHTML).includes(%q)`,
+		code,
+	))
 }

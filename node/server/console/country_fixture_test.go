@@ -35,18 +35,41 @@ type country struct {
 }
 
 func newCountry(t *testing.T) *country {
-	standIns := slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool { return p == shanghai || p == identifier.CentralBodies })
+	standIns := slices.DeleteFunc(identifier.Provinces(), func(p trust.Province) bool {
+		return p == shanghai || p == identifier.CentralBodies
+	})
 	policy := national.DefaultPolicy()
 	// no head grows stale while the test runs
 	policy.Clocks.HeadInterval = 2
 	policy.Clocks.MaxHeadAge = 3600
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: shanghai}}, StandIns: standIns, Policy: policy})
+	f := browsertest.Start(t, nodetest.Plan{
+		Clusters: []nodetest.ClusterPlan{{Province: shanghai}},
+		StandIns: standIns,
+		Policy:   policy,
+	})
 	c := &country{Federation: f, node: f.Nodes()[0], standIns: standIns}
 	c.NextNational(func(l *national.List) {
 		l.Catalogue = national.Catalogue{
-			{Code: "test-birth", NameZH: "出生医学证明", NameEN: "Birth certificate", DefinedBy: "国家卫生健康委员会", Sensitive: true},
-			{Code: "test-driving", NameZH: "机动车驾驶证", NameEN: "Driving licence", DefinedBy: "公安部", Kind: "驾驶证"},
-			{Code: "test-food", NameZH: "食品经营许可证", NameEN: "Food business licence", DefinedBy: "国家市场监督管理总局"},
+			{
+				Code:      "test-birth",
+				NameZH:    "出生医学证明",
+				NameEN:    "Birth certificate",
+				DefinedBy: "国家卫生健康委员会",
+				Sensitive: true,
+			},
+			{
+				Code:      "test-driving",
+				NameZH:    "机动车驾驶证",
+				NameEN:    "Driving licence",
+				DefinedBy: "公安部",
+				Kind:      "驾驶证",
+			},
+			{
+				Code:      "test-food",
+				NameZH:    "食品经营许可证",
+				NameEN:    "Food business licence",
+				DefinedBy: "国家市场监督管理总局",
+			},
 		}
 	})
 	c.publishNational(t)
@@ -119,5 +142,11 @@ func countryShows(p *browsertest.Page, selector, text string) {
 
 // countryGo opens a screen.
 func countryGo(p *browsertest.Page, fragment string) {
-	p.Eval(fmt.Sprintf(`new Promise((done) => location.hash.slice(1) === %[1]q ? done() : (addEventListener("hashchange", () => done()), location.hash = %[1]q))`, fragment), nil)
+	p.Eval(
+		fmt.Sprintf(
+			`new Promise((done) => location.hash.slice(1) === %[1]q ? done() : (addEventListener("hashchange", () => done()), location.hash = %[1]q))`,
+			fragment,
+		),
+		nil,
+	)
 }

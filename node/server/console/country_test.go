@@ -24,7 +24,14 @@ func TestCountry(t *testing.T) {
 		{"frozen", c.testFrozen}, {"compromised", c.testCompromised}, {"markup", c.testMarkup}, {"fork", c.testFork},
 	} {
 		t.Run(step.name, func(t *testing.T) {
-			step.test(t, browsertest.Open(t, browsertest.URL(c.node, "country.html"), browsertest.Script(operateEdits+countryScript)))
+			step.test(
+				t,
+				browsertest.Open(
+					t,
+					browsertest.URL(c.node, "country.html"),
+					browsertest.Script(operateEdits+countryScript),
+				),
+			)
 		})
 	}
 }
@@ -35,7 +42,9 @@ const countryScript = `
 
 func (c *country) testWell(t *testing.T, p *browsertest.Page) {
 	countryShows(p, ".state", "34 个成员中，34 个持有")
-	p.Wait(`document.querySelectorAll(".members tbody tr").length === 34 && !document.querySelector(".members .no, .members .open")`)
+	p.Wait(
+		`document.querySelectorAll(".members tbody tr").length === 34 && !document.querySelector(".members .no, .members .open")`,
+	)
 	p.Wait(`document.querySelector(".state .sign.ok")`)
 	countryShows(p, ".nothing", "没有发现")
 	var ms float64
@@ -53,13 +62,21 @@ func (c *country) testTypes(t *testing.T, p *browsertest.Page) {
 	p.Press("证照类型")
 	p.WaitText("h1", "2 类已列入")
 	var rows []string
-	p.Eval(`[...document.querySelector(".matrix").tBodies[0].rows].map((r) => r.cells[0].innerText + " " + r.cells[1].innerText + " " + r.querySelectorAll(".yes").length)`, &rows)
-	if len(rows) != 10 || rows[0] != "出生医学证明 12 / 34 12" || rows[6] != "驾驶证 34 / 34 34" || !strings.Contains(rows[1], "还没有这类证照的代码") {
+	p.Eval(
+		`[...document.querySelector(".matrix").tBodies[0].rows].map((r) => r.cells[0].innerText + " " + r.cells[1].innerText + " " + r.querySelectorAll(".yes").length)`,
+		&rows,
+	)
+	if len(rows) != 10 ||
+		rows[0] != "出生医学证明 12 / 34 12" ||
+		rows[6] != "驾驶证 34 / 34 34" ||
+		!strings.Contains(rows[1], "还没有这类证照的代码") {
 		t.Errorf("the ten are %q, want 12 issuers of the first, 34 of the seventh, and no code for the second", rows)
 	}
 	p.Audit("country-types")
 	p.Fill("#type", "food")
-	p.Wait(`!audit.find(".matrix", "机动车驾驶证") && audit.find(".matrix tr", "食品经营许可证").innerText.includes("0 / 34")`)
+	p.Wait(
+		`!audit.find(".matrix", "机动车驾驶证") && audit.find(".matrix tr", "食品经营许可证").innerText.includes("0 / 34")`,
+	)
 }
 
 // A route that fails leaves its error in its own place, and nothing of what it said before.
@@ -117,7 +134,9 @@ func (c *country) testFrozen(t *testing.T, p *browsertest.Page) {
 func (c *country) testCompromised(t *testing.T, p *browsertest.Page) {
 	stolen := c.Provinces[guangdong]
 	// A node remembers no head that only repeats the list and the log of the one before.
-	honest := stolen.Heads[slices.IndexFunc(stolen.Heads, func(h *head.Document) bool { return h.TrustList.Number == uint64(len(stolen.Lists)) })]
+	honest := stolen.Heads[slices.IndexFunc(stolen.Heads, func(h *head.Document) bool {
+		return h.TrustList.Number == uint64(len(stolen.Lists))
+	})]
 	c.grant(stolen, "thief", "公安部", "test-driving")
 	c.publish(t, stolen)
 	countryShows(p, ".warnings", "公安部")

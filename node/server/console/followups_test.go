@@ -30,8 +30,13 @@ func TestFollowUps(t *testing.T) {
 		Queries: true,
 		Clusters: []nodetest.ClusterPlan{
 			{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence", localType}}}},
-			{Province: "440000", Store: "certshare", Codes: true, Configure: open}, // CertShare searches without the name
-			{Province: "330000", Store: "gbt36906", Configure: func(c *config.Config) { c.Services.Rights[0].Operations = []string{"copy"} }},
+			// CertShare searches without the name
+			{Province: "440000", Store: "certshare", Codes: true, Configure: open},
+			{
+				Province:  "330000",
+				Store:     "gbt36906",
+				Configure: func(c *config.Config) { c.Services.Rights[0].Operations = []string{"copy"} },
+			},
 		},
 	})
 	v := &visit{T: t, here: f.Clusters[0].Nodes[0], home: f.Clusters[1].Nodes[0], store: f.Stores["440000"]}
@@ -56,7 +61,10 @@ func (v *visit) seeFollowUp(text, state string) {
 	v.workstation.WaitText("#main", text)
 	v.workstation.Audit("follow-up-" + state)
 	var kept string
-	v.workstation.Eval(`location.href + JSON.stringify([history.state, { ...localStorage }, { ...sessionStorage }]) + document.cookie`, &kept)
+	v.workstation.Eval(
+		`location.href + JSON.stringify([history.state, { ...localStorage }, { ...sessionStorage }]) + document.cookie`,
+		&kept,
+	)
 	for _, secret := range []string{v.identifier, citizen, citizenNumber} {
 		if strings.Contains(kept, secret) {
 			v.Errorf("%s: the browser keeps %q", state, secret)
@@ -71,7 +79,12 @@ func (v *visit) consent(granted bool) {
 	if len(pending) != 1 || pending[0].Identifier != v.identifier || pending[0].Purpose != "政务服务事项办理" {
 		v.Fatalf("the holder is asked %+v, want one request with her licence and the workstation's purpose", pending)
 	}
-	v.must(v.home.Client.DecideConsent(v.Context(), v.store.HoldersToken, pending[0].ID, api.ConsentDecision{Granted: granted}))
+	v.must(v.home.Client.DecideConsent(
+		v.Context(),
+		v.store.HoldersToken,
+		pending[0].ID,
+		api.ConsentDecision{Granted: granted},
+	))
 }
 
 func (v *visit) checkOriginal() {
@@ -83,7 +96,10 @@ func (v *visit) copyFromFile(token, bare string) {
 	p := v.workstation
 	var plain, disclosed struct{ Credential map[string]any }
 	v.must(json.Unmarshal(postTo(v.here, "/v1/verify", "application/ofd", string(v.original)), &plain))
-	v.must(json.Unmarshal(postTo(v.here, "/v1/verify?disclose=true", "application/ofd", string(v.original)), &disclosed))
+	v.must(json.Unmarshal(
+		postTo(v.here, "/v1/verify?disclose=true", "application/ofd", string(v.original)),
+		&disclosed,
+	))
 	if plain.Credential["identifier"] != nil || disclosed.Credential["identifier"] != v.identifier {
 		v.Errorf("verdicts have %v and %v, want the identifier only with disclose", plain, disclosed)
 	}
@@ -109,7 +125,9 @@ func (v *visit) copyFromFile(token, bare string) {
 	p.WaitText(".follow-up", "请现在保存")
 	p.Press("保存 PDF")
 	p.Wait(`!document.querySelector(".follow-up").innerText.includes("请现在保存")`)
-	p.Wait(`await fetch("/v1/verify", { method: "POST", body: saved }).then((r) => r.json()).then((v) => v.result === "valid" && v.credential.copy)`)
+	p.Wait(
+		`await fetch("/v1/verify", { method: "POST", body: saved }).then((r) => r.json()).then((v) => v.result === "valid" && v.credential.copy)`,
+	)
 }
 
 func (v *visit) objectFromFile(token string) {
@@ -122,11 +140,17 @@ func (v *visit) objectFromFile(token string) {
 	p.Fill("#ground", "HT1:6BF")
 	p.Wait(`!document.querySelector(".verdict") && !document.querySelector(".follow-up form").checkValidity()`)
 	p.Fill("#ground", "")
-	p.Eval(`fetch("/v1/session").then((r) => r.json()).then(({ user }) => fetch("/v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } }))`, nil)
+	p.Eval(
+		`fetch("/v1/session").then((r) => r.json()).then(({ user }) => fetch("/v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } }))`,
+		nil,
+	)
 	p.Press("提交给签发机关")
 	p.SignIn(token)
 	v.seeFollowUp("异议已提交", "filed")
-	got := trusttest.Must(client.Objections{Client: v.home.Client, Token: v.store.Authority.Token}.List(v.Context(), "")).Objections
+	got := trusttest.Must(client.Objections{
+		Client: v.home.Client,
+		Token:  v.store.Authority.Token,
+	}.List(v.Context(), "")).Objections
 	if len(got) != 1 || got[0].Claim.Identifier != v.identifier || got[0].Claim.Item != "certificateExpiringDate" {
 		v.Errorf("the issuer has %+v, want one objection to the expiry of the licence", got)
 	}
@@ -135,7 +159,10 @@ func (v *visit) objectFromFile(token string) {
 // A sign-in in another window wakes every sign-in form. It must not send the request for a person who has left.
 func (v *visit) abandonBeforeSignIn(token, next string) {
 	p := v.workstation
-	p.Eval(`fetch("/v1/session").then((r) => r.json()).then(({ user }) => fetch("/v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } }))`, nil)
+	p.Eval(
+		`fetch("/v1/session").then((r) => r.json()).then(({ user }) => fetch("/v1/session/end", { method: "POST", headers: { "Hutong-Session": user.id } }))`,
+		nil,
+	)
 	v.checkOriginal()
 	p.Press("提出异议")
 	chooseRadio(p, "status")
@@ -190,7 +217,10 @@ func (v *visit) search() {
 		p.Fill("#name", name)
 		p.Fill("#number", citizenNumber)
 		p.Eval(fmt.Sprintf(`document.querySelector("#province").value = %q`, province), nil)
-		p.Eval(`Object.assign(document.querySelector("#type"), { value: "other" }).dispatchEvent(new Event("input", { bubbles: true }))`, nil)
+		p.Eval(
+			`Object.assign(document.querySelector("#type"), { value: "other" }).dispatchEvent(new Event("input", { bubbles: true }))`,
+			nil,
+		)
 		p.Fill("#typeCode", nodetest.LicenceType)
 		p.Eval(`document.querySelector("form").requestSubmit()`, nil)
 		v.seeFollowUp(want, "search-"+state)
@@ -206,6 +236,9 @@ func (v *visit) search() {
 	p.Press("提出异议")
 	v.seeFollowUp("有误的事项", "search-objection")
 
-	p.Eval(`Object.assign(document.querySelector("#province"), { value: "310000" }).dispatchEvent(new Event("change"))`, nil)
+	p.Eval(
+		`Object.assign(document.querySelector("#province"), { value: "310000" }).dispatchEvent(new Event("change"))`,
+		nil,
+	)
 	p.Wait(fmt.Sprintf(`document.querySelector("#type option[value='%s']")`, localType))
 }

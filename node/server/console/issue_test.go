@@ -68,7 +68,14 @@ func TestIssue(t *testing.T) {
 	if err := f.Publish(t.Context(), renamed); err != nil {
 		t.Fatal(err)
 	}
-	o := &issueOffice{T: t, f: f, here: nodes[0], elsewhere: f.Clusters[1].Nodes[0], police: home.Authorities[0], signer: home.Authorities[1]}
+	o := &issueOffice{
+		T:         t,
+		f:         f,
+		here:      nodes[0],
+		elsewhere: f.Clusters[1].Nodes[0],
+		police:    home.Authorities[0],
+		signer:    home.Authorities[1],
+	}
 	o.liToken = browsertest.Token(t, o.here, "li", o.police.Code)
 	o.wang = o.open(nodes[1], browsertest.Token(t, o.here, "wang", o.police.Code, nodes...))
 	o.li = o.open(o.here, o.liToken)
@@ -96,7 +103,11 @@ func issueSee(p *browsertest.Page, text, state string) {
 
 func issueScan(p *browsertest.Page, code string) {
 	p.Wait(`document.querySelector("#q")?.readOnly`)
-	p.Eval(fmt.Sprintf(`for (const key of [...%q, "Enter"]) document.dispatchEvent(new KeyboardEvent("keydown", { key }))`, code), nil)
+	p.Eval(
+		fmt.Sprintf(`for (const key of [...%q, "Enter"]) document.dispatchEvent(new KeyboardEvent("keydown", { key }))`,
+			code),
+		nil,
+	)
 }
 
 // issueTypeNumber copies the last four digits from the sentence.
@@ -249,17 +260,26 @@ func (o *issueOffice) uploadFaults() {
 	li := o.li
 	text := "handle,status,reason,effective\r\n"
 	for i, rest := range []string{
-		`,注销,"期满,""未延续""",`, ",作废,,", "0,吊销,,", ",吊销,310101199001011234,", ",吊销,,2026-02-30T00:00:00Z", ",吊销,,2999-01-01T00:00:00Z", `,"吊销,,`,
+		`,注销,"期满,""未延续""",`,
+		",作废,,",
+		"0,吊销,,",
+		",吊销,310101199001011234,",
+		",吊销,,2026-02-30T00:00:00Z",
+		",吊销,,2999-01-01T00:00:00Z",
+		`,"吊销,,`,
 	} {
 		text += fmt.Sprintf("%032x%s\r\n", i, rest)
 	}
 	li.Press("批量上传")
 	li.Upload("#file", o.file(text+fmt.Sprintf(",,,\r\n%032x,暂扣,,", 0)))
 	issueSee(li, "8 行中有 7 行写错", "upload-faults")
-	li.Wait(`[...document.querySelector("tbody").rows].map((row) => row.cells[0].innerText).join() === "3,4,5,6,7,8,10"`)
+	li.Wait(
+		`[...document.querySelector("tbody").rows].map((row) => row.cells[0].innerText).join() === "3,4,5,6,7,8,10"`,
+	)
 	li.Wait(`!document.querySelector("#confirm") && !document.body.innerText.includes("19900101")`)
 
-	li.Upload("#file", o.file(fmt.Sprintf("handle,status\n%032x,\xca\xa7\xd0\xa7\n%032x,02\n", 1, 2))) // 失效 in GBK, which is also valid UTF-8
+	// 失效 in GBK, which is also valid UTF-8
+	li.Upload("#file", o.file(fmt.Sprintf("handle,status\n%032x,\xca\xa7\xd0\xa7\n%032x,02\n", 1, 2)))
 	li.Fill("#confirm", "2")
 	li.Press("提请复核 2 行")
 	li.WaitText("h1", "等待复核")

@@ -98,7 +98,8 @@ func (l *line) carry(direction int, from, to net.Conn) {
 		l.crossed += n
 		due := &l.free[direction]
 		if l.bitRate > 0 {
-			if earliest := time.Now().Add(-50 * time.Millisecond); due.Before(earliest) { // makes up for sleeping too long
+			// makes up for sleeping too long
+			if earliest := time.Now().Add(-50 * time.Millisecond); due.Before(earliest) {
 				*due = earliest
 			}
 			*due = due.Add(time.Duration(float64(8*n) / l.bitRate * float64(time.Second)))

@@ -36,7 +36,10 @@ func (g *gallery) threePages(t testing.TB) []byte {
 		third = `<ofd:Page ID="9100" BaseLoc="Pages/Page_2/Content.xml"/></ofd:Pages>`
 	)
 	files := g.unsealed.With(root, bytes.Replace(g.unsealed.Data(root), []byte("</ofd:Pages>"), []byte(third), 1))
-	return g.sealOFD(files.With("Doc_0/Pages/Page_2/Content.xml", files.Data(ofdbuild.PageFile)).With("Doc_0/font.bin", apitest.Noise(1_300_000))).Zip(t)
+	return g.sealOFD(files.With(
+		"Doc_0/Pages/Page_2/Content.xml",
+		files.Data(ofdbuild.PageFile),
+	).With("Doc_0/font.bin", apitest.Noise(1_300_000))).Zip(t)
 }
 
 // openBehind opens the check page through a new line.
@@ -75,7 +78,12 @@ func TestFileCrossesOnce(t *testing.T) {
 		{"bare.pdf", pdf, 0, 1},
 		{"three.ofd", g.threePages(t), 3, 1},
 		{"pdf-in-base64.txt", []byte(base64.StdEncoding.EncodeToString(pdf)), 0, 1},
-		{"beyond-the-budget.ofd", g.sealOFD(costly.Page(t, 0, 3<<20).With("Doc_0/font.bin", apitest.Noise(300_000))).Zip(t), 1, 2},
+		{
+			"beyond-the-budget.ofd",
+			g.sealOFD(costly.Page(t, 0, 3<<20).With("Doc_0/font.bin", apitest.Noise(300_000))).Zip(t),
+			1,
+			2,
+		},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			p, l := g.openBehind(t)
@@ -88,9 +96,11 @@ func TestFileCrossesOnce(t *testing.T) {
 					limit += page.Size()
 				}
 			}
-			t.Logf("%d bytes crossed for a file of %d: %.2f times", crossed, len(r.file), float64(crossed)/float64(len(r.file)))
+			t.Logf("%d bytes crossed for a file of %d: %.2f times",
+				crossed, len(r.file), float64(crossed)/float64(len(r.file)))
 			if requests != r.requests || crossed < len(r.file) || crossed > limit {
-				t.Errorf("%d requests with %d bytes, want %d with %d to %d", requests, crossed, r.requests, len(r.file), limit)
+				t.Errorf("%d requests with %d bytes, want %d with %d to %d",
+					requests, crossed, r.requests, len(r.file), limit)
 			}
 		})
 	}
@@ -98,7 +108,10 @@ func TestFileCrossesOnce(t *testing.T) {
 
 func TestWhatIsShownIsWhatWasJudged(t *testing.T) {
 	g := newGallery(t)
-	p, _ := g.openBehind(t, browsertest.Script(counterScript+`Object.defineProperty(navigator, "mimeTypes", { value: {} });`))
+	p, _ := g.openBehind(
+		t,
+		browsertest.Script(counterScript+`Object.defineProperty(navigator, "mimeTypes", { value: {} });`),
+	)
 	p.Upload("#files", g.longerPDF)
 	p.WaitText(".verdict.open", "查看文件")
 	if err := os.WriteFile(g.longerPDF, bytes.Repeat([]byte("forged"), len(g.pdf)), 0o600); err != nil {
@@ -171,7 +184,9 @@ func TestBadLine(t *testing.T) {
 	run("several", func(t *testing.T, p *browsertest.Page, l *line) {
 		l.set(0, 500_000)
 		p.Upload("#files", large, g.altered)
-		p.Wait(`document.querySelector(".batch progress")?.value > 1 && (await import("./check/verify.js")).pending.size === 1`)
+		p.Wait(
+			`document.querySelector(".batch progress")?.value > 1 && (await import("./check/verify.js")).pending.size === 1`,
+		)
 		p.Wait(givenUp)
 		p.WaitText("tr.unread", "还没有核验")
 		p.WaitText("tr.unread", "网络线路")
@@ -229,7 +244,8 @@ func BenchmarkLine(b *testing.B) {
 		measure("one", 1, func(p *browsertest.Page) { checkViewAndPrint(p, first, 0) })
 		measure("two", 2, func(p *browsertest.Page) {
 			p.Upload("#files", first, second)
-			p.Wait(`document.querySelectorAll("tr.open").length === 2 && !audit.find("td", "没有给出结果")`) // their issuer states no status
+			// their issuer states no status
+			p.Wait(`document.querySelectorAll("tr.open").length === 2 && !audit.find("td", "没有给出结果")`)
 		})
 	}
 }

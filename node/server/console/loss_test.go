@@ -16,14 +16,24 @@ import (
 )
 
 func TestOfficersAreToldOfARestore(t *testing.T) {
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}}}})
+	f := browsertest.Start(t, nodetest.Plan{
+		Clusters: []nodetest.ClusterPlan{{
+			Province:    "310000",
+			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}},
+		}},
+	})
 	n := f.Nodes()[0]
 	operator := browsertest.Token(t, n, "duty", "")
 	officer := browsertest.Token(t, n, "li", f.Provinces["310000"].Authorities[0].Code)
 	var backup bytes.Buffer
 	trusttest.Must(n.Client.Snapshot(t.Context(), operator, &backup))
 	trusttest.Must(0, n.Stop())
-	trusttest.Must(node.Restore(trusttest.Must(config.Load(n.ConfigFile)), bytes.NewReader(backup.Bytes()), repair.RestoreOptions{Force: true, NoOtherProvince: true}, slog.New(slog.DiscardHandler)))
+	trusttest.Must(node.Restore(
+		trusttest.Must(config.Load(n.ConfigFile)),
+		bytes.NewReader(backup.Bytes()),
+		repair.RestoreOptions{Force: true, NoOtherProvince: true},
+		slog.New(slog.DiscardHandler),
+	))
 	trusttest.Must(0, n.Start())
 	trusttest.Must(0, nodetest.WaitReady(t.Context(), n))
 
@@ -35,6 +45,10 @@ func TestOfficersAreToldOfARestore(t *testing.T) {
 	p.WaitText(".loss", "可能已丢失")
 	p.Audit("issue-loss")
 
-	trusttest.Must(n.Client.AcknowledgeLoss(t.Context(), operator, trusttest.Must(n.Client.Loss(t.Context(), operator)).Finished))
+	trusttest.Must(n.Client.AcknowledgeLoss(
+		t.Context(),
+		operator,
+		trusttest.Must(n.Client.Loss(t.Context(), operator)).Finished,
+	))
 	p.Wait(`(await import("/console/lib/shell.js").then((m) => m.watchNode()), !audit.find(".loss", "可能已丢失"))`)
 }

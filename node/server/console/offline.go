@@ -54,7 +54,8 @@ func newOfflinePage(program, support []byte) *offlinePage {
 		page.files = map[string]file{
 			Path + programPath: {brotli: program, etag: etagOf(program)},
 			Path + supportPath: newFile(support),
-			Path + versionPath: newFile(fmt.Appendf(nil, "const version = %q;\nconst files = %s;\n", page.version, list)),
+			Path + versionPath: newFile(fmt.Appendf(nil, "const version = %q;\nconst files = %s;\n",
+				page.version, list)),
 		}
 	}
 	return page

@@ -15,20 +15,44 @@ import (
 var tooNew = map[string][]struct{ pattern, example string }{
 	".js": {
 		{`(?m)^(await |(export )?(const|let) [^=\n]+= await |[\w.]+\(await |for await)`, "await start();"},
-		{`\.(at|findLast|findLastIndex|toSorted|toReversed|toSpliced|with|union|intersection|difference)\(`, "rows.at(-1)"},
+		{
+			`\.(at|findLast|findLastIndex|toSorted|toReversed|toSpliced|with|union|intersection|difference)\(`,
+			"rows.at(-1)",
+		},
 		{`\.(keys|values|entries)\(\)\.(map|filter|find|some|every|reduce|forEach|toArray)\(`, "seen.keys().map(f)"},
-		{`\b(Object\.hasOwn|(Object|Map)\.groupBy|Array\.fromAsync|Promise\.(withResolvers|try)|URL\.(canParse|parse)|Response\.json)\(`, "Object.hasOwn(a, b)"},
-		{`\bAbortSignal\.|\.throwIfAborted\(|signal\??\.reason|addEventListener\(.*\{[^{}]*\bsignal\b[^{}]*\}\)`, `addEventListener("a", f, { signal })`},
-		{`\b(structuredClone|reportError|randomUUID|checkVisibility|showPicker|showPopover|toBase64|fromBase64|toHex|fromHex)\(|\.inert\b`, "crypto.randomUUID()"},
+		{
+			`\b(Object\.hasOwn|(Object|Map)\.groupBy|Array\.fromAsync|Promise\.(withResolvers|try)|URL\.(canParse|parse)|Response\.json)\(`,
+			"Object.hasOwn(a, b)",
+		},
+		{
+			`\bAbortSignal\.|\.throwIfAborted\(|signal\??\.reason|addEventListener\(.*\{[^{}]*\bsignal\b[^{}]*\}\)`,
+			`addEventListener("a", f, { signal })`,
+		},
+		{
+			`\b(structuredClone|reportError|randomUUID|checkVisibility|showPicker|showPopover|toBase64|fromBase64|toHex|fromHex)\(|\.inert\b`,
+			"crypto.randomUUID()",
+		},
 		{`\bstatic \{|#\w+ in |\bwith \{ type:`, "static { a = 1; }"},
-		{`\b(Intl\.Segmenter|Atomics\.waitAsync|cookieStore|pdfViewerEnabled|userAgentData)\b|deflate-raw`, "new Intl.Segmenter()"},
+		{
+			`\b(Intl\.Segmenter|Atomics\.waitAsync|cookieStore|pdfViewerEnabled|userAgentData)\b|deflate-raw`,
+			"new Intl.Segmenter()",
+		},
 		{`:(has|is|where)\(|:modal\b`, `e.matches(":modal")`},
 	},
 	".css": {
-		{`:(has|is|where)\(|:(modal|user-invalid|user-valid)\b|::file-selector-button|:not\([^)]*[, >]`, "a:not(.b, .c) {}"},
+		{
+			`:(has|is|where)\(|:(modal|user-invalid|user-valid)\b|::file-selector-button|:not\([^)]*[, >]`,
+			"a:not(.b, .c) {}",
+		},
 		{`[\s{;](inset(-[a-z-]+)?|aspect-ratio|translate|rotate|scale|container(-type)?):`, "a { inset: 0; }"},
-		{`\b(margin|padding|border)-(inline|block)(-(width|style|color))?:|border-(start|end)-`, "a { padding-inline: 0; }"},
-		{`\b(color-mix|oklch|oklab|light-dark)\(|\d([dsl]v[hw]|cq[whib]|lh)\b|\bsubgrid\b|overflow(-[xy])?: clip`, "a { height: 100dvh; }"},
+		{
+			`\b(margin|padding|border)-(inline|block)(-(width|style|color))?:|border-(start|end)-`,
+			"a { padding-inline: 0; }",
+		},
+		{
+			`\b(color-mix|oklch|oklab|light-dark)\(|\d([dsl]v[hw]|cq[whib]|lh)\b|\bsubgrid\b|overflow(-[xy])?: clip`,
+			"a { height: 100dvh; }",
+		},
 		{`@(layer|container|scope|starting-style)\b|@media[^{]*[<>]|[\s{;]&`, "@media (width < 9px) {}"},
 	},
 }

@@ -57,7 +57,8 @@ func TestOperateCluster(t *testing.T) {
 
 	var link struct{ Path string }
 	p.Eval(`import("/console/operate/data.js").then((m) => m.ask("snapshot-links", { method: "POST" }))`, &link)
-	trusttest.Must(http.Head("http://" + nodes[0].API() + link.Path)).Body.Close() // a download manager's probe must not use it up
+	// a download manager's probe must not use it up
+	trusttest.Must(http.Head("http://" + nodes[0].API() + link.Path)).Body.Close()
 	for i, want := range []int{200, 404, 404} {
 		response, err := http.Get("http://" + nodes[2-i].API() + link.Path)
 		if err != nil {
@@ -72,10 +73,16 @@ func TestOperateCluster(t *testing.T) {
 	operateShows(p, "members-backup", "MiB")
 
 	stop(2)
-	p.Wait(`(await ` + operateRefresh + `, document.querySelector("tr.no [data-key^=移除]") && document.body.innerText.includes("领导节点"))`)
+	p.Wait(
+		`(await ` + operateRefresh +
+			`, document.querySelector("tr.no [data-key^=移除]") && document.body.innerText.includes("领导节点"))`,
+	)
 	remove := func(row string, loseRecords bool) {
 		var id string
-		p.Eval(`{ const b = document.querySelector("`+row+` [data-key^=移除]"); b.focus(); b.dataset.key.slice(3) }`, &id)
+		p.Eval(
+			`{ const b = document.querySelector("`+row+` [data-key^=移除]"); b.focus(); b.dataset.key.slice(3) }`,
+			&id,
+		)
 		p.Keys(kb.Enter)
 		p.Fill("#member", id)
 		if loseRecords {
@@ -99,7 +106,10 @@ func TestOperateCluster(t *testing.T) {
 
 func TestOperateStates(t *testing.T) {
 	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 1},
-		nodetest.ClusterPlan{Province: "520000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}})
+		nodetest.ClusterPlan{
+			Province:    "520000",
+			Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}},
+		})
 	edit := func(path, script string) {
 		p.Eval(fmt.Sprintf(`void (edits[".." + %q] = (b) => { %s })`, path, script), nil)
 	}
@@ -111,7 +121,10 @@ func TestOperateStates(t *testing.T) {
 	p.Press("下载备份")
 	operateShows(p, "members-single", "MiB")
 	edit("/v1/cluster/reports", `b.nodes[0].backup.sendingBytes = 5 << 20`)
-	edit("/v1/cluster/members", `b.nodes.push({ id: "new", address: "", reachable: true, applied: 0, health: "unhealthy" })`)
+	edit(
+		"/v1/cluster/members",
+		`b.nodes.push({ id: "new", address: "", reachable: true, applied: 0, health: "unhealthy" })`,
+	)
 	p.Eval(operateRefresh, nil)
 	p.WaitText(".pairs", "5.00 MiB")
 	edit("/v1/cluster/reports", "")
@@ -124,14 +137,20 @@ func TestOperateStates(t *testing.T) {
 	p.Eval(`location.hash = ""`, nil)
 	edit("/v1/cluster/reports", `b.nodes[0].diskBytes = 0; b.nodes[0].deadlines = []`)
 	operateShows(p, "operate-well", "一切正常，没有要处理的事")
-	edit("/v1/cluster/reports", `b.nodes[0].diskBytes *= 6; for (const d of b.nodes[0].deadlines) d.until = new Date(Date.now() + 36 * 3600e3)`)
+	edit(
+		"/v1/cluster/reports",
+		`b.nodes[0].diskBytes *= 6; for (const d of b.nodes[0].deadlines) d.until = new Date(Date.now() + 36 * 3600e3)`,
+	)
 	province(`standing: "stale", ageSeconds: 2820`)
 	operateShows(p, "operate", "今天有 2 件事要处理")
 	p.WaitText(".todo", "签署新的信任清单")
 	restore = p.Intercept("*/readyz*", 503, "[-] clock: behind\nnot ready\n")
 	operateShows(p, "operate-stopped", "本节点现在不能核验")
 	restore()
-	edit("/v1/node", `Object.assign(b.provinces[0], { status: "suspended", statusSince: "2026-03-01T04:00:00Z", statusReason: "<b>审计</b>" })`)
+	edit(
+		"/v1/node",
+		`Object.assign(b.provinces[0], { status: "suspended", statusSince: "2026-03-01T04:00:00Z", statusReason: "<b>审计</b>" })`,
+	)
 	operateShows(p, "operate-suspended", "本省已被暂停（2026年3月1日")
 	p.WaitText(".state", "<b>审计</b>")
 	edit("/v1/node", "")
@@ -154,7 +173,9 @@ func TestOperateStates(t *testing.T) {
 	}
 	province(`overdue: [{ authority: "x", name: "贵州省公安厅", interval: 60 }]`)
 	operateShows(p, "province-overdue", "1 个签发机关心跳超时")
-	province(`catchUp: { have: 1000, of: 4000 }, refusedAnchors: [{ id: "police", code: "over-claim", detail: "<b>markup</b>" }]`)
+	province(
+		`catchUp: { have: 1000, of: 4000 }, refusedAnchors: [{ id: "police", code: "over-claim", detail: "<b>markup</b>" }]`,
+	)
 	operateShows(p, "province-fetching", "<b>markup</b>")
 	p.WaitText(".pairs", "1,000 / 4,000")
 	p.Press("English")
@@ -163,8 +184,11 @@ func TestOperateStates(t *testing.T) {
 
 func TestOperateCRLs(t *testing.T) {
 	p, _ := operateOpen(t, nodetest.ClusterPlan{Province: "440000", Nodes: 1})
-	p.Eval(`edits["../v1/crls"] = (body) => body.partitions.push({ health: "stale", thisUpdate: "2026-01-01T00:00:00Z", nextUpdate: "2026-01-02T00:00:00Z",
-		addresses: [{ address: "ldap://ca.example/cn=crl1,c=cn", error: "the server has no such entry" }] }); 0`, nil)
+	p.Eval(
+		`edits["../v1/crls"] = (body) => body.partitions.push({ health: "stale", thisUpdate: "2026-01-01T00:00:00Z", nextUpdate: "2026-01-02T00:00:00Z",
+		addresses: [{ address: "ldap://ca.example/cn=crl1,c=cn", error: "the server has no such entry" }] }); 0`,
+		nil,
+	)
 	operateShows(p, "operate-crl-task", "1 份获取不到")
 	p.Press("查看各地址")
 	operateShows(p, "crls", "no such entry")
@@ -180,9 +204,12 @@ func TestOperateMirrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	operateShows(p, "operate-mirror-new", "从未报告")
-	p.Eval(`edits["../v1/node"] = (body) => body.mirrors.push({ name: "foshan", region: "440600", health: "current", lagSeconds: 0 },
+	p.Eval(
+		`edits["../v1/node"] = (body) => body.mirrors.push({ name: "foshan", region: "440600", health: "current", lagSeconds: 0 },
 		{ name: "zhuhai", region: "440400", health: "behind", lagSeconds: 420 },
-		{ name: "shantou", region: "440500", health: "silent", lastContact: "2026-01-01T00:00:00Z" }); 0`, nil)
+		{ name: "shantou", region: "440500", health: "silent", lastContact: "2026-01-01T00:00:00Z" }); 0`,
+		nil,
+	)
 	operateShows(p, "operate-mirrors", "2 个镜像节点需要检查")
 	p.WaitText(".ops", "4 个中 1 个数据及时")
 }

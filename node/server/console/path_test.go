@@ -32,9 +32,12 @@ func TestUnderAPath(t *testing.T) {
 		Issuer:           provider.URL,
 		ClientID:         openidtest.ClientID,
 		ClientSecretFile: signinFile(t, openidtest.ClientSecret),
-		CA:               signinFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}))),
-		RedirectURL:      base + "/v1/session/oidc/callback",
-		Roles:            []access.Grant{{Group: "ops", Role: access.RoleOperator}},
+		CA: signinFile(t, string(pem.EncodeToMemory(&pem.Block{
+			Type:  "CERTIFICATE",
+			Bytes: provider.Certificate().Raw,
+		}))),
+		RedirectURL: base + "/v1/session/oidc/callback",
+		Roles:       []access.Grant{{Group: "ops", Role: access.RoleOperator}},
 	}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 		Province:    "310000",
@@ -46,13 +49,24 @@ func TestUnderAPath(t *testing.T) {
 	}}})
 	n := f.Nodes()[0]
 	police := f.Provinces["310000"].Authorities[0]
-	nginx := servers.ForTest(t, servers.NginxSite{File: "../../../deploy/nginx/hutong.conf", Nodes: []string{n.API()}, Path: "/hutong", Port: port}.Start)
+	nginx := servers.ForTest(
+		t,
+		servers.NginxSite{
+			File:  "../../../deploy/nginx/hutong.conf",
+			Nodes: []string{n.API()},
+			Path:  "/hutong",
+			Port:  port,
+		}.Start,
+	)
 	code, _ := police.Issue()
 
 	p := patrolPhone{browsertest.Open(t, base)}
 	open := func(page string) {
 		t.Helper()
-		p.Wait(`performance.getEntriesByType("resource").every((r) => !r.name.startsWith("https") || r.name.startsWith(` + fmt.Sprintf("%q", base) + `))`)
+		p.Wait(
+			`performance.getEntriesByType("resource").every((r) => !r.name.startsWith("https") || r.name.startsWith(` +
+				fmt.Sprintf("%q", base) + `))`,
+		)
 		p.Go(base + "/console/" + page)
 	}
 	p.WaitText(".node.ok", "节点")

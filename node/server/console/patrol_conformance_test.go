@@ -69,10 +69,13 @@ func (c *patrolCorpus) add(name, text string) {
 
 // start starts a node whose province lists the signers of the corpus. They are single signers, because the data lacks their CAs.
 func (c *patrolCorpus) start(t *testing.T) *nodetest.Node {
-	own := nodetest.ClusterPlan{Province: "310000", Configure: func(c *config.Config) {
-		c.API.Rate.PerSecond = 10_000
-		c.API.Rate.Burst = 10_000
-	}}
+	own := nodetest.ClusterPlan{
+		Province: "310000",
+		Configure: func(c *config.Config) {
+			c.API.Rate.PerSecond = 10_000
+			c.API.Rate.Burst = 10_000
+		},
+	}
 	plan := nodetest.Plan{Clusters: []nodetest.ClusterPlan{own}}
 	for _, a := range c.anchors {
 		plan.Roots = append(plan.Roots, a.Certificate)
@@ -106,8 +109,12 @@ func patrolAskNode(t *testing.T, n *nodetest.Node, r verdict.Request) (v *verdic
 
 // patrolComparable returns the parts of v that depend neither on the status step nor on the moment of the request.
 func patrolComparable(v *verdict.Verdict) verdict.Verdict {
-	reasons := slices.DeleteFunc(slices.Clone(v.Reasons), func(r verdict.Reason) bool { return r.Step == verdict.StepStatus })
-	checks := slices.DeleteFunc(slices.Clone(v.Checks), func(c verdict.Check) bool { return c.Step == verdict.StepStatus })
+	reasons := slices.DeleteFunc(slices.Clone(v.Reasons), func(r verdict.Reason) bool {
+		return r.Step == verdict.StepStatus
+	})
+	checks := slices.DeleteFunc(slices.Clone(v.Checks), func(c verdict.Check) bool {
+		return c.Step == verdict.StepStatus
+	})
 	return verdict.Verdict{Credential: v.Credential, Issuer: v.Issuer, Checks: checks, Reasons: reasons}
 }
 
@@ -130,7 +137,8 @@ func TestPatrolEqualsNode(t *testing.T) {
 			pack.judge(new Blob([Uint8Array.from(atob(%q), (c) => c.charCodeAt(0))]), { validAt: %d }))`,
 			base64.StdEncoding.EncodeToString([]byte(request.Credential)), int64(online.ValidAt)), offline)
 		if got, want := patrolComparable(offline), patrolComparable(online); !reflect.DeepEqual(got, want) {
-			t.Errorf("%s:\noffline %s\n   node %s", name, trusttest.Must(json.Marshal(offline)), trusttest.Must(json.Marshal(online)))
+			t.Errorf("%s:\noffline %s\n   node %s",
+				name, trusttest.Must(json.Marshal(offline)), trusttest.Must(json.Marshal(online)))
 		}
 		if offline.Result != online.Result && offline.Result != verdict.Indeterminate {
 			t.Errorf("%s: %s offline, %s at the node", name, offline.Result, online.Result)

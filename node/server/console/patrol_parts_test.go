@@ -88,7 +88,11 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 	revoked, handle := police.Issue()
 	elsewhere, _ := f.Provinces["440000"].Authorities[0].Issue()
 	revoke := func(h trusttest.Handle) {
-		trusttest.Must(n.Client.PushPublished(t.Context(), police.Token, police.NextBatch(trusttest.Event(h, statuslog.StatusRevoked))))
+		trusttest.Must(n.Client.PushPublished(
+			t.Context(),
+			police.Token,
+			police.NextBatch(trusttest.Event(h, statuslog.StatusRevoked)),
+		))
 	}
 	revoke(trusttest.Handle{1})
 	pause := make(chan struct{})
@@ -139,7 +143,8 @@ func TestPatrolFetchesWhatItLacks(t *testing.T) {
 
 	p.onParts(fmt.Sprintf("put(%q, new Uint8Array(9))", set), nil)
 	p.Go(address)
-	p.Eval(`window.realFetch = fetch; window.fetch = () => Promise.reject(new TypeError()); 0`, nil) // or it would mend itself at once
+	// or it would mend itself at once
+	p.Eval(`window.realFetch = fetch; window.fetch = () => Promise.reject(new TypeError()); 0`, nil)
 	p.paste(revoked)
 	p.WaitText("h1", "不要当作有效")
 	p.WaitText("#progress", "有缺损")

@@ -94,7 +94,10 @@ func patrolPhoto(t *testing.T, text string) string {
 func TestPatrolWithTheNodeStopped(t *testing.T) {
 	licence := []string{"licence"}
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: licence}, {ID: "trade", Types: licence}}},
+		{
+			Province:    "310000",
+			Authorities: []trusttest.Grant{{ID: "police", Types: licence}, {ID: "trade", Types: licence}},
+		},
 		{Province: "440000", Authorities: []trusttest.Grant{{ID: "police", Types: licence}}},
 	}})
 	home := f.Clusters[0].Nodes[0]
@@ -102,7 +105,9 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	shanghai := f.Provinces["310000"]
 	const markup = "<b>公安局</b>"
 	renamed := shanghai.DraftList()
-	renamed.Anchors[slices.IndexFunc(renamed.Anchors, func(a list.Anchor) bool { return a.ID == "police" })].Name = markup
+	renamed.Anchors[slices.IndexFunc(renamed.Anchors, func(a list.Anchor) bool {
+		return a.ID == "police"
+	})].Name = markup
 	if err := f.Publish(t.Context(), renamed); err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +117,11 @@ func TestPatrolWithTheNodeStopped(t *testing.T) {
 	otherAuthority, _ := shanghai.Authorities[1].Issue()
 	otherProvince, _ := f.Provinces["440000"].Authorities[0].Issue()
 	forged := trusttest.Must(qrcode.Encode(police.Claims(), trusttest.NewKey(), nil))
-	trusttest.Must(home.Client.PushPublished(t.Context(), police.Token, police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))))
+	trusttest.Must(home.Client.PushPublished(
+		t.Context(),
+		police.Token,
+		police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
+	))
 
 	address := browsertest.URL(n, "patrol.html")
 	p := openPatrol(t, address)
@@ -193,7 +202,9 @@ func patrolProxy(t *testing.T, n *nodetest.Node, cut *atomic.Int64) string {
 
 func TestPatrolBadInput(t *testing.T) {
 	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}})
+	f := browsertest.Start(t, nodetest.Plan{
+		Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}},
+	})
 	n := f.Nodes()[0]
 	police := f.Provinces["310000"].Authorities[0]
 	good, _ := police.Issue()
@@ -230,8 +241,11 @@ func TestPatrolBadInput(t *testing.T) {
 	p.WaitText("#age > p", "离线数据") // after an automatic update
 	p.scan(good, "ok", "有效")
 	var stays bool
-	p.Eval(`Object.defineProperty(document, "hidden", { value: true }); document.dispatchEvent(new Event("visibilitychange"));
-		Boolean(document.querySelector(".verdict"))`, &stays)
+	p.Eval(
+		`Object.defineProperty(document, "hidden", { value: true }); document.dispatchEvent(new Event("visibilitychange"));
+		Boolean(document.querySelector(".verdict"))`,
+		&stays,
+	)
 	if stays {
 		t.Error("the result stays while the phone is locked")
 	}

@@ -22,7 +22,9 @@ import (
 // TestPatrolUpgrade uses a proxy that renames the version, because a second real version would need a second binary.
 func TestPatrolUpgrade(t *testing.T) {
 	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}})
+	f := browsertest.Start(t, nodetest.Plan{
+		Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}},
+	})
 	good, _ := f.Provinces["310000"].Authorities[0].Issue()
 	var begun, finished atomic.Bool // in between, the verdict code comes from a node of the old version
 	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {

@@ -32,7 +32,8 @@ func postTo(n *nodetest.Node, path, kind, body string) []byte {
 // TestReceiptsOnTheCheckPage checks in 浙江 what 上海 signed about a licence that has since been revoked.
 func TestReceiptsOnTheCheckPage(t *testing.T) {
 	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}}, {Province: "330000"},
+		{Province: "310000", Authorities: []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}},
+		{Province: "330000"},
 	}})
 	signer := f.Clusters[0].Nodes[0]
 	here := f.Clusters[1].Nodes[0]
@@ -53,7 +54,11 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	if err := json.Unmarshal(postTo(signer, "/v1/verify/receipt", "text/plain", code), &signed); err != nil {
 		t.Fatal(err)
 	}
-	trusttest.Must(signer.Client.PushPublished(t.Context(), police.Token, police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))))
+	trusttest.Must(signer.Client.PushPublished(
+		t.Context(),
+		police.Token,
+		police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
+	))
 
 	genuine := []byte(signed.Envelope)
 	dir := t.TempDir()
@@ -91,8 +96,13 @@ func TestReceiptsOnTheCheckPage(t *testing.T) {
 	see(receipt.Refused, "不属实", "altered")
 
 	next := f.NextNational(func(l *national.List) {
-		l.Provinces[0].RetiredHeadKeys = []national.RetiredKey{{Key: l.Provinces[0].HeadKeys[0].Key, Until: l.Provinces[0].Since}}
-		l.Provinces[0].HeadKeys = []national.Key{trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, "310000"))}
+		l.Provinces[0].RetiredHeadKeys = []national.RetiredKey{{
+			Key:   l.Provinces[0].HeadKeys[0].Key,
+			Until: l.Provinces[0].Since,
+		}}
+		l.Provinces[0].HeadKeys = []national.Key{
+			trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, "310000")),
+		}
 	})
 	got := postTo(here, "/v1/national-list", "application/json", string(next.Raw))
 	if bytes.Contains(got, []byte(`"title"`)) {

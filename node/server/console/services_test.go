@@ -35,8 +35,17 @@ type visit struct {
 }
 
 func TestServices(t *testing.T) {
-	f := browsertest.Start(t, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: "310000"}, {Province: "440000", Store: "gbt36906"}}})
-	v := &visit{T: t, here: f.Clusters[0].Nodes[0], home: f.Clusters[1].Nodes[0], store: f.Stores["440000"], copyPath: filepath.Join(t.TempDir(), "copy.pdf")}
+	f := browsertest.Start(t, nodetest.Plan{
+		Queries:  true,
+		Clusters: []nodetest.ClusterPlan{{Province: "310000"}, {Province: "440000", Store: "gbt36906"}},
+	})
+	v := &visit{
+		T:        t,
+		here:     f.Clusters[0].Nodes[0],
+		home:     f.Clusters[1].Nodes[0],
+		store:    f.Stores["440000"],
+		copyPath: filepath.Join(t.TempDir(), "copy.pdf"),
+	}
 	var err error
 	v.identifier, v.original, err = v.store.Issue(citizen, citizenNumber)
 	v.must(err)
@@ -82,9 +91,14 @@ func chooseRadio(p *browsertest.Page, id string) {
 // awaitVerdict waits until the counter's node judges the original as given.
 func (v *visit) awaitVerdict(result verdict.Result, disputed bool) {
 	v.Helper()
-	v.workstation.Wait(fmt.Sprintf(`await fetch("/v1/verify", { method: "POST", headers: { "Content-Type": "application/ofd" },
+	v.workstation.Wait(fmt.Sprintf(
+		`await fetch("/v1/verify", { method: "POST", headers: { "Content-Type": "application/ofd" },
 		body: Uint8Array.from("%x".match(/../g), (b) => parseInt(b, 16)) })
-		.then((r) => r.json()).then((v) => v.result === %q && "disputedSince" in v === %t)`, v.original, result, disputed))
+		.then((r) => r.json()).then((v) => v.result === %q && "disputedSince" in v === %t)`,
+		v.original,
+		result,
+		disputed,
+	))
 }
 
 func (v *visit) requestCopy() {
@@ -99,7 +113,12 @@ func (v *visit) requestCopy() {
 		p.Press("发出申请")
 		v.see(p, "等待持证人确认", "waiting")
 		pending := trusttest.Must(v.home.Client.Consents(v.Context(), v.store.HoldersToken, "")).Consents
-		v.must(v.home.Client.DecideConsent(v.Context(), v.store.HoldersToken, pending[0].ID, api.ConsentDecision{Granted: granted}))
+		v.must(v.home.Client.DecideConsent(
+			v.Context(),
+			v.store.HoldersToken,
+			pending[0].ID,
+			api.ConsentDecision{Granted: granted},
+		))
 	}
 	decide(false)
 	v.see(p, "持证人没有同意", "declined")
@@ -107,7 +126,10 @@ func (v *visit) requestCopy() {
 	v.see(p, "已收到加注件", "copy")
 	p.Press("保存 PDF")
 	var file string
-	p.Eval(`saved.arrayBuffer().then((b) => btoa(Array.from(new Uint8Array(b), (c) => String.fromCharCode(c)).join("")))`, &file)
+	p.Eval(
+		`saved.arrayBuffer().then((b) => btoa(Array.from(new Uint8Array(b), (c) => String.fromCharCode(c)).join("")))`,
+		&file,
+	)
 	v.must(os.WriteFile(v.copyPath, trusttest.Must(base64.StdEncoding.DecodeString(file)), 0o600))
 	p.Press("发出申请")
 	v.see(p, "没有办成", "code-used")

@@ -38,7 +38,9 @@ func TestAuditFindsFaults(t *testing.T) {
 			h("button", { tabindex: -1 }, "skipped"), h("p", { style: "color: red" }));
 	}))`, nil)
 	got := strings.Join(p.Problems(), "\n")
-	for _, want := range []string{"contrast 4.48", "overflow", "no label", "mouse only", "missing value", "no keyboard", "policy"} {
+	for _, want := range []string{
+		"contrast 4.48", "overflow", "no label", "mouse only", "missing value", "no keyboard", "policy",
+	} {
 		if !strings.Contains(got, want) && (want != "no keyboard" || !browsertest.In(browsertest.Firefox)) {
 			t.Errorf("Problems() = %q, want %q among them", got, want)
 		}

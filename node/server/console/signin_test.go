@@ -62,7 +62,9 @@ func TestSignInWithToken(t *testing.T) {
 	p.Upload("#signin-file", signinFile(t, "\ufeff"+token+"\r\n"))
 	p.WaitText("dd", "<b>值班</b>")
 	p.WaitText("nav", "运行")
-	p.Wait(`!/h[ts]_/.test(JSON.stringify([document.cookie, localStorage, sessionStorage, performance.getEntries(), document.body.outerHTML]))`)
+	p.Wait(
+		`!/h[ts]_/.test(JSON.stringify([document.cookie, localStorage, sessionStorage, performance.getEntries(), document.body.outerHTML]))`,
+	)
 	p.Audit("signin-account")
 
 	// Two requests meet an ended session. One form appears, and both succeed afterwards.
@@ -76,7 +78,9 @@ func TestSignInWithToken(t *testing.T) {
 	p.Fill("#signin-token", other)
 	p.Keys(kb.Enter)
 	p.WaitText(".notice", "只有 <b>值班</b> 能继续")
-	p.Wait(`main.hidden && document.querySelector(".account").hidden && !window.statuses && document.forms.length === 1`)
+	p.Wait(
+		`main.hidden && document.querySelector(".account").hidden && !window.statuses && document.forms.length === 1`,
+	)
 	p.Audit("signin-ended")
 	p.SignIn(token)
 	p.Wait(`window.statuses === "200,200" && document.activeElement.value === "typed"`)
@@ -93,12 +97,22 @@ func TestSignInWithToken(t *testing.T) {
 
 // TestSignInAgainstAnotherOrigin attacks from another port of the same host, where SameSite does not help.
 func TestSignInAgainstAnotherOrigin(t *testing.T) {
-	browsertest.Only(t, "block a frame without an error in the attacker's page", browsertest.Chromium, browsertest.Chromium87)
+	browsertest.Only(
+		t,
+		"block a frame without an error in the attacker's page",
+		browsertest.Chromium,
+		browsertest.Chromium87,
+	)
 	n := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "440000"}}}).Nodes()[0]
 	page := browsertest.URL(n, "signin.html")
 	attacker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `<html><object type="text/html" data="%s"><p>not framed</p></object>
-			<form method="post" action="http://%s/v1/cluster/join-tokens"><button>attack</button></form>`, page, n.API())
+		fmt.Fprintf(
+			w,
+			`<html><object type="text/html" data="%s"><p>not framed</p></object>
+			<form method="post" action="http://%s/v1/cluster/join-tokens"><button>attack</button></form>`,
+			page,
+			n.API(),
+		)
 	}))
 	t.Cleanup(attacker.Close)
 	p := browsertest.Open(t, page)
@@ -120,9 +134,12 @@ func TestSignInWithOIDC(t *testing.T) {
 		Issuer:           provider.URL,
 		ClientID:         openidtest.ClientID,
 		ClientSecretFile: signinFile(t, openidtest.ClientSecret+"\n"),
-		CA:               signinFile(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}))),
-		RedirectURL:      base + "/v1/session/oidc/callback",
-		Roles:            []access.Grant{{Group: "ops", Role: access.RoleOperator}},
+		CA: signinFile(t, string(pem.EncodeToMemory(&pem.Block{
+			Type:  "CERTIFICATE",
+			Bytes: provider.Certificate().Raw,
+		}))),
+		RedirectURL: base + "/v1/session/oidc/callback",
+		Roles:       []access.Grant{{Group: "ops", Role: access.RoleOperator}},
 	}
 	nodes := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{
 		Province: "440000",
@@ -152,7 +169,10 @@ func TestSignInWithOIDC(t *testing.T) {
 	p.WaitText("dd", "王芳")
 
 	p.EndSession()
-	p.Eval(`void import("/console/lib/session.js").then((s) => s.authorized("/v1/cluster/members")).then((r) => window.repeated = r.ok)`, nil)
+	p.Eval(
+		`void import("/console/lib/session.js").then((s) => s.authorized("/v1/cluster/members")).then((r) => window.repeated = r.ok)`,
+		nil,
+	)
 	p.Press("统一身份认证")
 	p.Wait(`window.repeated`)
 }
@@ -165,7 +185,10 @@ func TestSignInWithCode(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := browsertest.Open(t, browsertest.URL(n, "signin.html"))
-	code := trusttest.Must(client.ConsoleCode(client.WithSigner(t.Context(), trusttest.Must(login.Load(file, "440000", nodetest.Protector))), n.Client))
+	code := trusttest.Must(client.ConsoleCode(
+		client.WithSigner(t.Context(), trusttest.Must(login.Load(file, "440000", nodetest.Protector))),
+		n.Client,
+	))
 	p.SignIn(code)
 	p.WaitText("dd", "值班")
 	p.Press("退出登录")

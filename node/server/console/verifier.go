@@ -60,7 +60,12 @@ func (h *Handler) fetchVerifier(ctx context.Context) error {
 }
 
 func (h *Handler) fetchBuilt(ctx context.Context, name string) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("http://127.0.0.1:%d/%s", h.builder, name), nil)
+	request, err := http.NewRequestWithContext(
+		ctx,
+		http.MethodGet,
+		fmt.Sprintf("http://127.0.0.1:%d/%s", h.builder, name),
+		nil,
+	)
 	if err != nil {
 		return nil, err
 	}

@@ -42,7 +42,9 @@ type gallery struct {
 func newGallery(t testing.TB) *gallery {
 	const driving = "11100000000013338W011"
 	grants := []trusttest.Grant{{ID: "police", Types: []string{driving}}, {ID: "seals", Types: []string{}}}
-	f := browsertest.Start(t, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}})
+	f := browsertest.Start(t, nodetest.Plan{
+		Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}},
+	})
 	province := f.Provinces["310000"]
 	police := province.Authorities[0]
 	maker := province.Authorities[1]
@@ -75,19 +77,44 @@ func newGallery(t testing.TB) *gallery {
 	g := &gallery{node: f.Nodes()[0], police: police}
 	dir := t.TempDir()
 	g.sealOFD = func(files ofdtest.Files) ofdtest.Files {
-		return files.Sign(t, ofdtest.Signing{Stamps: []string{specimen.Stamp}, Value: ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t), Time: now}})
+		return files.Sign(t, ofdtest.Signing{
+			Stamps: []string{specimen.Stamp},
+			Value:  ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(t), Time: now},
+		})
 	}
 	g.sealPDF = func(file pdfbuild.File) []byte {
 		return pdftest.Seal(t, file, pdftest.Signing{Value: ofdtest.Value{Signer: signer, Time: now}}).Data
 	}
 	g.unsealed = ofdtest.Files(specimen.Document(
-		"证照名称", "机动车驾驶证", "证照标识", trusttest.Must(identifier.NewLicence(driving, police.Code, "1", 1)).Text(), "持证主体", counterHolder,
-		"初次领证日期", "20150618", "档案编号", "20160719", "审验日期", "20150231",
-		"准驾车型", "C1E", "备注", counterMarkup, "证照有效期截止日期", "长期", "证照颁发机构", "上海市公安局",
+		"证照名称",
+		"机动车驾驶证",
+		"证照标识",
+		trusttest.Must(identifier.NewLicence(driving, police.Code, "1", 1)).Text(),
+		"持证主体",
+		counterHolder,
+		"初次领证日期",
+		"20150618",
+		"档案编号",
+		"20160719",
+		"审验日期",
+		"20150231",
+		"准驾车型",
+		"C1E",
+		"备注",
+		counterMarkup,
+		"证照有效期截止日期",
+		"长期",
+		"证照颁发机构",
+		"上海市公安局",
 	)).WithSecondPage()
 	files := g.sealOFD(g.unsealed)
 	g.licence = counterFile(t, dir, "licence.ofd", files.Zip(t))
-	g.altered = counterFile(t, dir, "altered.ofd", files.With(ofdbuild.PageFile, slices.Concat(files.Data(ofdbuild.PageFile), []byte(" "))).Zip(t))
+	g.altered = counterFile(
+		t,
+		dir,
+		"altered.ofd",
+		files.With(ofdbuild.PageFile, slices.Concat(files.Data(ofdbuild.PageFile), []byte(" "))).Zip(t),
+	)
 	g.pdf = g.sealPDF(pdftest.Document())
 	g.longerPDF = counterFile(t, dir, "longer.pdf", slices.Concat(g.pdf, []byte("% later\n")))
 	if err := f.WaitLists(t.Context(), g.node); err != nil {
@@ -124,7 +151,8 @@ func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix str
 	p.Wait(pageDrawn)
 	p.WaitText(".viewer .signed", counterHolder)
 	p.WaitText(".viewer .signed", counterMarkup)
-	for _, want := range []string{"2015年6月18日", "20160719", "20150231"} { // a date, a number, and a day that does not exist
+	// a date, a number, and a day that does not exist
+	for _, want := range []string{"2015年6月18日", "20160719", "20150231"} {
 		p.WaitText(".viewer .signed", want)
 	}
 	if advice := p.Text(".do"); strings.Contains(advice, "查看证照") || !strings.Contains(advice, "核对") {
@@ -142,8 +170,11 @@ func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix str
 	p.Press("上一页")
 	p.WaitText(".viewer", "1 / 2")
 
-	p.Eval(`window.shown = document.querySelector(".viewer img").src; window.freed = [];
-		{ const real = URL.revokeObjectURL; URL.revokeObjectURL = (address) => real(address, freed.push(address)); }`, nil)
+	p.Eval(
+		`window.shown = document.querySelector(".viewer img").src; window.freed = [];
+		{ const real = URL.revokeObjectURL; URL.revokeObjectURL = (address) => real(address, freed.push(address)); }`,
+		nil,
+	)
 	p.Upload(input, g.altered)
 	p.WaitText(".verdict.no", "不一致")
 	p.Keys(kb.F2)
@@ -152,7 +183,10 @@ func (g *gallery) testPages(t *testing.T, p *browsertest.Page, input, prefix str
 
 func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 	show := func(types string) {
-		p.Eval(fmt.Sprintf(`void Object.defineProperty(navigator, "mimeTypes", { value: %s, configurable: true })`, types), nil)
+		p.Eval(
+			fmt.Sprintf(`void Object.defineProperty(navigator, "mimeTypes", { value: %s, configurable: true })`, types),
+			nil,
+		)
 		p.Keys(kb.Escape)
 		p.Upload("#files", g.longerPDF)
 		p.WaitText(".verdict.open", "查看文件")
@@ -163,7 +197,8 @@ func (g *gallery) testPDF(t *testing.T, p *browsertest.Page) {
 	p.Eval(`Boolean(navigator.mimeTypes["application/pdf"])`, &hasViewer)
 	if hasViewer {
 		show("navigator.mimeTypes")
-		p.Wait(fmt.Sprintf(`document.querySelector(".viewer iframe").src.startsWith("blob:") && lastBlob.size === %d`, len(g.pdf)))
+		p.Wait(fmt.Sprintf(`document.querySelector(".viewer iframe").src.startsWith("blob:") && lastBlob.size === %d`,
+			len(g.pdf)))
 		if !browsertest.In(browsertest.Firefox) { // its driver has no mouse
 			p.Run(chromedp.Click(".viewer iframe", chromedp.ByQuery))
 		}
@@ -205,8 +240,15 @@ func (g *gallery) testJudgedAgain(t *testing.T, p *browsertest.Page) {
 	p.Wait(`document.querySelector(".verdict.ok:not(.viewing)")`)
 	p.Eval("release()", nil)
 
-	trusttest.Must(g.node.Client.PushBatch(t.Context(), g.police.Token, g.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))
-	v := trusttest.Must(g.node.Client.Verify(t.Context(), verdict.Request{Credential: code, Consistency: "linearizable"}))
+	trusttest.Must(g.node.Client.PushBatch(
+		t.Context(),
+		g.police.Token,
+		g.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked)),
+	))
+	v := trusttest.Must(g.node.Client.Verify(t.Context(), verdict.Request{
+		Credential:  code,
+		Consistency: "linearizable",
+	}))
 	if v.Result != verdict.Invalid {
 		t.Fatalf("after its revocation the code is %s", v.Result)
 	}
@@ -236,12 +278,17 @@ func (g *gallery) testOffline(t *testing.T) {
 	p.Press("查看记录")
 	p.WaitText("#records", "共查看 2 次")
 	p.Audit("patrol-records")
-	p.Eval(`URL.createObjectURL = (blob) => ((window.saved = blob), ""); HTMLAnchorElement.prototype.click = () => {}`, nil)
+	p.Eval(
+		`URL.createObjectURL = (blob) => ((window.saved = blob), ""); HTMLAnchorElement.prototype.click = () => {}`,
+		nil,
+	)
 	p.Press("导出全部记录")
 	p.Wait("window.saved")
 	var saved string
 	p.Eval("saved.text()", &saved)
-	if strings.Count(saved, `"issuer":"上海市公安局"`) != 2 || strings.Contains(saved, counterHolder) || strings.Contains(saved, "C1E") {
+	if strings.Count(saved, `"issuer":"上海市公安局"`) != 2 ||
+		strings.Contains(saved, counterHolder) ||
+		strings.Contains(saved, "C1E") {
 		t.Errorf("the export is %s, want two records without fields", saved)
 	}
 

@@ -69,7 +69,13 @@ func Ask[A any](ctx context.Context, m Members, to, kind string, request any) (A
 
 // AskAll sends a call to all other members at once, and returns when each has responded or failed. It passes each result to take as soon
 // as it arrives, one at a time, so a member that hangs does not delay the results of the others.
-func AskAll[A any](ctx context.Context, m Members, kind string, request any, take func(from string, response A, err error)) {
+func AskAll[A any](
+	ctx context.Context,
+	m Members,
+	kind string,
+	request any,
+	take func(from string, response A, err error),
+) {
 	var group sync.WaitGroup
 	var taking sync.Mutex
 	for _, id := range m.Others() {

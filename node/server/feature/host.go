@@ -38,8 +38,10 @@ type Host struct {
 	Keys      Keys
 	Settings  *livesettings.Store
 	Tokens    *access.Tokens
-	Pairs     map[string]*tlcpcert.Files // the TLCP files of the HTTP listeners and clients, by the name of their setting
-	Audit     *auditlog.Log              // nil without an audit key
+	// the TLCP files of the HTTP listeners and clients, by the name of their setting
+	Pairs map[string]*tlcpcert.Files
+	// nil without an audit key
+	Audit *auditlog.Log
 
 	Source    *state.Source       // reads the registry; a feature that needs no more can also run in a mirror
 	Registry  *consensus.Registry // nil in a mirror, where the next two are unusable

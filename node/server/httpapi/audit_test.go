@@ -66,7 +66,11 @@ func TestGuardOrder(t *testing.T) {
 		if c.loginFails {
 			r = route.WithFailedLogin(r, access.ErrUnknownCertificate, "")
 		}
-		route.NewGuard(route.NewShared(route.Config{Audit: log}), w.Tokens, slog.Default()).Handler(rt)(httptest.NewRecorder(), r)
+		route.NewGuard(
+			route.NewShared(route.Config{Audit: log}),
+			w.Tokens,
+			slog.Default(),
+		).Handler(rt)(httptest.NewRecorder(), r)
 		if got := strings.Join(log.calls, " "); got != c.want {
 			t.Errorf("steps %q, want %q", got, c.want)
 		}
@@ -102,7 +106,9 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 	w := apitest.Open(t)
 	log := new(fakeAudit)
 	f := w.FrontWith(t, func(c *apitest.Config) {
-		nobody := sharing.New(sharing.Config{Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, false }})
+		nobody := sharing.New(sharing.Config{
+			Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, false },
+		})
 		c.Audit = log
 		c.More = func(f *apitest.Front) []route.Route { return sharing.Routes(nobody, f.Verifying) }
 	})
@@ -114,7 +120,12 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 	}
 	revoke := post("/v1/status-batches", route.JSONType, w.OperatedToken,
 		fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle[:]))
-	replay := post("/v1/national-list", route.JSONType, "", f.Send(apitest.Request{Path: "/v1/national-list"}).Body.String())
+	replay := post(
+		"/v1/national-list",
+		route.JSONType,
+		"",
+		f.Send(apitest.Request{Path: "/v1/national-list"}).Body.String(),
+	)
 	for _, c := range []struct {
 		apitest.Request
 		failing      string
@@ -125,10 +136,31 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 		{revoke, "begin", 503, "begin/operated/ add/operated/503", "problem:audit-unavailable"},
 		{post(apitest.VerifyPath, "text/plain", "", text), "begin", 200, "add//valid", subject},
 		{post(apitest.VerifyPath+"/pages/1", "text/plain", w.OwnToken, text), "", 200, "add/own/valid", disclosed},
-		{post(apitest.VerifyPath+"/pages/1?receipt=true", "text/plain", w.OwnToken, text), "", 200, "add/own/valid", disclosed},
+		{
+			post(apitest.VerifyPath+"/pages/1?receipt=true", "text/plain", w.OwnToken, text),
+			"",
+			200,
+			"add/own/valid",
+			disclosed,
+		},
 		{post(apitest.VerifyPath+"?disclose=true", "text/plain", "", text), "", 200, "add//valid", disclosed},
-		{post(apitest.VerifyPath+"/batch", api.LinesType, w.OwnToken, text+"\n"+text), "", 200, "add/own/valid add/own/valid", subject},
-		{apitest.Request{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:]), Token: w.OwnToken}, "", 200, "add/own/200", subject},
+		{
+			post(apitest.VerifyPath+"/batch", api.LinesType, w.OwnToken, text+"\n"+text),
+			"",
+			200,
+			"add/own/valid add/own/valid",
+			subject,
+		},
+		{
+			apitest.Request{
+				Path:  fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:]),
+				Token: w.OwnToken,
+			},
+			"",
+			200,
+			"add/own/200",
+			subject,
+		},
 		{post(revoke.Path, route.JSONType, "wrong", ""), "", 401, "add//401", ""},
 		{apitest.Request{Path: "/v1/audit/checkpoint", Token: w.OwnToken}, "", 403, "add/own/403", "problem:forbidden"},
 		{revoke, "commit", 503, "begin/operated/ commit/operated/200", subject},
@@ -140,8 +172,11 @@ func TestRequestsReachTheAuditLog(t *testing.T) {
 	} {
 		*log = fakeAudit{failing: c.failing}
 		got := f.Send(c.Request)
-		if got.Code != c.status || strings.Join(log.calls, " ") != c.calls || (c.about != "" && !slices.Contains(log.about, c.about)) {
-			t.Errorf("%s = %d, %q about %q, want %d, %q about %q", c.Path, got.Code, log.calls, log.about, c.status, c.calls, c.about)
+		if got.Code != c.status ||
+			strings.Join(log.calls, " ") != c.calls ||
+			(c.about != "" && !slices.Contains(log.about, c.about)) {
+			t.Errorf("%s = %d, %q about %q, want %d, %q about %q",
+				c.Path, got.Code, log.calls, log.about, c.status, c.calls, c.about)
 		}
 	}
 	*log = fakeAudit{}
@@ -171,14 +206,27 @@ func TestAuditNamesWhatARequestNames(t *testing.T) {
 	id := strings.ToLower(apitest.Licence)
 	credential := "identifier:" + apitest.Licence
 	events := fmt.Sprintf(`{"authority":%q,"events":[{"identifier":%q,"status":"suspended"}]}`, w.Operated.Code, id)
-	fields := fmt.Sprintf(`{"operation":"compare","fields":{"ZZBS":%q,"CZZT":"示例 甲","certificateHolderCode":"99000019900101001x"}}`, id)
+	fields := fmt.Sprintf(
+		`{"operation":"compare","fields":{"ZZBS":%q,"CZZT":"示例 甲","certificateHolderCode":"99000019900101001x"}}`,
+		id,
+	)
 	for _, c := range [][3]string{
-		{"queries", fields, credential}, {"queries", fields, "holder:99000019900101001X"}, {"queries", fields, "name:示例甲"},
+		{"queries", fields, credential},
+		{"queries", fields, "holder:99000019900101001X"},
+		{"queries", fields, "name:示例甲"},
 		{"credentials/status", fmt.Sprintf(`{"province":"310000","identifier":%q}`, id), credential},
 		{"credentials/history", fmt.Sprintf(`{"identifier":%q}`, id), credential},
-		{"status-previews", events, credential}, {"status-batches", events, credential}, {"status-proposals", events, credential},
+		{"status-previews", events, credential},
+		{"status-batches", events, credential},
+		{"status-proposals", events, credential},
 	} {
-		f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/" + c[0], Kind: route.JSONType, Token: w.OperatedToken, Body: c[1]})
+		f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   "/v1/" + c[0],
+			Kind:   route.JSONType,
+			Token:  w.OperatedToken,
+			Body:   c[1],
+		})
 		if !slices.Contains(log.about, c[2]) {
 			t.Errorf("the entry of %s is about %q, want %s", c[0], log.about, c[2])
 		}

@@ -72,10 +72,13 @@ func (c *connections) admit(conn net.Conn) bool {
 	direct := !c.proxies.Contains(conn.RemoteAddr().String())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if direct && c.counts[from] >= c.limitPerAddress && !c.evict(c.idle, func(o *connection) bool { return o.from == from }) {
+	if direct &&
+		c.counts[from] >= c.limitPerAddress &&
+		!c.evict(c.idle, func(o *connection) bool { return o.from == from }) {
 		return false
 	}
-	if len(c.open) >= c.limit && !c.evict(c.idle, func(o *connection) bool { return c.counts[o.from]+1 >= c.counts[from] }) {
+	if len(c.open) >= c.limit &&
+		!c.evict(c.idle, func(o *connection) bool { return c.counts[o.from]+1 >= c.counts[from] }) {
 		largest, ok := limit.AboveFairShare(from, c.counts)
 		if !ok || !c.evict(c.busy, func(o *connection) bool { return o.from == largest }) {
 			return false

@@ -72,7 +72,8 @@ func TestManyConnections(t *testing.T) {
 	}
 	ask("with all")
 	gone := 0
-	for _, c := range conns[:many-httpapi.MaxConnections] { // all but the last are closed, in the order in which they came
+	// all but the last are closed, in the order in which they came
+	for _, c := range conns[:many-httpapi.MaxConnections] {
 		if closed(c, 10*time.Second) {
 			gone++
 		}

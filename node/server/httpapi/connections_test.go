@@ -109,7 +109,10 @@ func TestConnectionsOfOneAddress(t *testing.T) {
 		}
 	}
 	for _, c := range mine[2:] { // each begins a request, so none is idle
-		_, err := io.WriteString(c, "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n")
+		_, err := io.WriteString(
+			c,
+			"POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n",
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,8 +146,14 @@ func TestConnectionsOfOneNetwork(t *testing.T) {
 		from string
 		want bool
 	}{
-		{"[2001:db8::1]:1", true}, {"[2001:db8::2]:1", true}, {"[2001:db8:0:1::3]:1", false}, {"[2001:db8:0:100::1]:1", true},
-		{"192.0.2.1:1", true}, {"[::ffff:192.0.2.1]:1", true}, {"192.0.2.1:2", false}, {"[::ffff:192.0.2.2]:1", true},
+		{"[2001:db8::1]:1", true},
+		{"[2001:db8::2]:1", true},
+		{"[2001:db8:0:1::3]:1", false},
+		{"[2001:db8:0:100::1]:1", true},
+		{"192.0.2.1:1", true},
+		{"[::ffff:192.0.2.1]:1", true},
+		{"192.0.2.1:2", false},
+		{"[::ffff:192.0.2.2]:1", true},
 	} {
 		conn := &caller{from: test.from}
 		if got := c.Admit(conn); got != test.want {
@@ -210,10 +219,31 @@ func TestOneByteASecond(t *testing.T) {
 	for _, c := range []struct{ name, atOnce, slowly, want string }{
 		{"header", "", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\n\r\n", ""},
 		{"more headers", "POST /v1/verify HTTP/1.1\r\nHost: x\r\n", strings.Repeat("A: b\r\n", 100), ""},
-		{"body", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "408"},
-		{"body in chunks", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n", strings.Repeat("1\r\n0\r\n", 200), "408"},
-		{"batch", "POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken + "\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "408"},
-		{"list", "POST /v1/trust-lists HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n", strings.Repeat("0", 1000), "408"},
+		{
+			"body",
+			"POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1000\r\n\r\n",
+			strings.Repeat("0", 1000),
+			"408",
+		},
+		{
+			"body in chunks",
+			"POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n",
+			strings.Repeat("1\r\n0\r\n", 200),
+			"408",
+		},
+		{
+			"batch",
+			"POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken +
+				"\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n",
+			strings.Repeat("0", 1000),
+			"408",
+		},
+		{
+			"list",
+			"POST /v1/trust-lists HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n",
+			strings.Repeat("0", 1000),
+			"408",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

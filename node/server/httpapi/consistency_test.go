@@ -46,7 +46,12 @@ func TestConsistency(t *testing.T) {
 	text, handle := apitest.Issue(t, w.Own)
 	status := fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle)
 	jsonType := func(more string) apitest.Request {
-		return apitest.Request{Method: http.MethodPost, Path: "/v1/verify", Kind: "application/json", Body: fmt.Sprintf(`{"credential":%q%s}`, text, more)}
+		return apitest.Request{
+			Method: http.MethodPost,
+			Path:   "/v1/verify",
+			Kind:   "application/json",
+			Body:   fmt.Sprintf(`{"credential":%q%s}`, text, more),
+		}
 	}
 	asText := func(query string) apitest.Request {
 		return apitest.Request{Method: http.MethodPost, Path: "/v1/verify" + query, Kind: "text/plain", Body: text}
@@ -83,7 +88,8 @@ func TestConsistency(t *testing.T) {
 			t.Errorf("%s %s = %d %s, want 200", test.request.Path, test.request.Body, got.Code, got.Body)
 		}
 		if seen.linearize != test.linearize || seen.index != test.index {
-			t.Errorf("%s %.0s: asked %d times to linearize and for index %d, want %d and %d", test.request.Path, test.request.Body, seen.linearize, seen.index, test.linearize, test.index)
+			t.Errorf("%s %.0s: asked %d times to linearize and for index %d, want %d and %d",
+				test.request.Path, test.request.Body, seen.linearize, seen.index, test.linearize, test.index)
 		}
 		if test.linearize > 0 || test.index > 0 {
 			f = w.FrontWith(t, func(cfg *apitest.Config) { cfg.Consistency = &consistencySpy{err: consensus.ErrBusy} })
@@ -119,14 +125,16 @@ func TestRequestsBeforeCatchingUp(t *testing.T) {
 			c.Consistency = &leader
 		})
 		if got := f.Send(ask); got.Code != http.StatusOK || leader.linearize != 1 {
-			t.Errorf("%s: status %d after asking the leader %d times, want 200 after once", ask.Path, got.Code, leader.linearize)
+			t.Errorf("%s: status %d after asking the leader %d times, want 200 after once",
+				ask.Path, got.Code, leader.linearize)
 		}
 		f = w.FrontWith(t, func(c *apitest.Config) {
 			c.Reader = lagging{c.Reader}
 			c.Consistency = &consistencySpy{err: consensus.ErrNoLeader}
 		})
 		got := f.Send(ask)
-		if strings.Contains(got.Body.String(), `"result":"valid"`) || !strings.Contains(got.Body.String(), "no-leader") {
+		if strings.Contains(got.Body.String(), `"result":"valid"`) ||
+			!strings.Contains(got.Body.String(), "no-leader") {
 			t.Errorf("%s without a leader: %d %s, want no-leader", ask.Path, got.Code, got.Body)
 		}
 	}
@@ -148,7 +156,12 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 	f := w.FrontWith(t, func(c *apitest.Config) {
 		c.Reader = recovering{w.Registry}
 		c.HeadKeys = []*sm2sig.PrivateKey{w.HeadKey()}
-		maker := packs.New(packs.Config{Own: sample.Code, HeadKeys: c.HeadKeys, Clock: time.Now, Source: recovering{w.Registry}})
+		maker := packs.New(packs.Config{
+			Own:      sample.Code,
+			HeadKeys: c.HeadKeys,
+			Clock:    time.Now,
+			Source:   recovering{w.Registry},
+		})
 		c.More = func(f *apitest.Front) []route.Route {
 			return append(packs.Routes(f.Shared, maker.Make), feed.Feature().Routes(f.Shared)...)
 		}
@@ -161,7 +174,12 @@ func TestRecoveringClusterVouchesForNothing(t *testing.T) {
 		{Method: http.MethodPost, Path: "/v1/verify/receipt", Kind: "text/plain", Body: text},
 		{Path: fmt.Sprintf("/v1/credentials/status?province=%s&handle=%x", sample.Code, handle[:])},
 		{Path: "/v1/feed/" + string(sample.Code), Token: w.OwnToken},
-		{Method: http.MethodPost, Path: "/v1/offline-pack", Kind: route.JSONType, Body: `{"provinces":[{"province":"` + string(sample.Code) + `"}]}`},
+		{
+			Method: http.MethodPost,
+			Path:   "/v1/offline-pack",
+			Kind:   route.JSONType,
+			Body:   `{"provinces":[{"province":"` + string(sample.Code) + `"}]}`,
+		},
 	} {
 		got := f.Send(r)
 		if got.Code != http.StatusServiceUnavailable || !strings.Contains(got.Body.String(), "recovering") {
@@ -196,7 +214,8 @@ func TestBackupCatchesUp(t *testing.T) {
 		})
 		got := f.Send(apitest.Request{Path: "/v1/snapshot", Token: operator}).Code
 		if got != test.want || seen.linearize != 1 {
-			t.Errorf("%+v: status %d after %d calls of Linearize, want %d after one", test, got, seen.linearize, test.want)
+			t.Errorf("%+v: status %d after %d calls of Linearize, want %d after one",
+				test, got, seen.linearize, test.want)
 		}
 	}
 }

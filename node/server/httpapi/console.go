@@ -22,7 +22,10 @@ type Console interface {
 
 // opensConsole reports whether r comes from a browser that navigates to the root or to a page of the console.
 func (s *Server) opensConsole(r *http.Request) bool {
-	return s.console != nil && route.ScopeOf(r) == route.APIAndPages && r.Method == http.MethodGet && strings.Contains(r.Header.Get("Accept"), "text/html") &&
+	return s.console != nil &&
+		route.ScopeOf(r) == route.APIAndPages &&
+		r.Method == http.MethodGet &&
+		strings.Contains(r.Header.Get("Accept"), "text/html") &&
 		(r.URL.Path == "/" || strings.HasPrefix(r.URL.Path+"/", consolePath))
 }
 

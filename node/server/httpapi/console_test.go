@@ -25,7 +25,11 @@ func TestConsoleIsForBrowsers(t *testing.T) {
 			c.Console = console.New()
 			c.AddressFilter = apitest.AddressFilter(t, []string{row.allow}, 0, 0)
 		})
-		w := f.Send(apitest.Request{Method: http.MethodGet, Path: row.path, Header: http.Header{"Accept": {row.accept}}})
+		w := f.Send(apitest.Request{
+			Method: http.MethodGet,
+			Path:   row.path,
+			Header: http.Header{"Accept": {row.accept}},
+		})
 		if media := w.Header().Get("Content-Type"); w.Code != row.status || !strings.Contains(media, row.media) {
 			t.Errorf("%v: got %d %s", row, w.Code, media)
 		}

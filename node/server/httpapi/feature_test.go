@@ -13,7 +13,8 @@ import (
 func TestExampleIsServed(t *testing.T) {
 	w := apitest.Open(t)
 	f := w.FrontWith(t, apitest.With(t, anchors.Feature(), w.Host()))
-	get := func(province, token string) *httptest.ResponseRecorder { // not f.Send, because openapi.json lacks the example
+	// not f.Send, because openapi.json lacks the example
+	get := func(province, token string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(http.MethodGet, "/v1/trust-lists/"+province+"/count", nil)
 		out := httptest.NewRecorder()
 		r.Header.Set("Authorization", "Bearer "+token)

@@ -48,7 +48,9 @@ func TestAddresses(t *testing.T) {
 }
 
 func TestRateLimit(t *testing.T) {
-	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0"}, 0.001, 2) })
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+		c.AddressFilter = apitest.AddressFilter(t, []string{"0.0.0.0/0"}, 0.001, 2)
+	})
 	from := func(address string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(http.MethodGet, "/livez", nil)
 		r.RemoteAddr = address
@@ -69,9 +71,16 @@ func TestRateLimit(t *testing.T) {
 
 // TestPanic checks that a panic causes a plain 500 and a log line, and that the server keeps running.
 func TestPanic(t *testing.T) {
-	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) { c.Reader = apitest.FixedView{Panics: "index " + apitest.Secret} })
+	f := apitest.Open(t).FrontWith(t, func(c *apitest.Config) {
+		c.Reader = apitest.FixedView{Panics: "index " + apitest.Secret}
+	})
 	for range 2 {
-		answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: apitest.TextType, Body: "HT1:"})
+		answer := f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.VerifyPath,
+			Kind:   apitest.TextType,
+			Body:   "HT1:",
+		})
 		p := apitest.WantProblem(t, answer.Result(), http.StatusInternalServerError, "internal")
 		if p.Detail != "" || strings.Contains(answer.Body.String(), apitest.Secret) {
 			t.Errorf("problem %+v, want no detail", p)
@@ -130,7 +139,13 @@ func TestErrors(t *testing.T) {
 		{errors.New("reading /var/lib/hutong: " + apitest.Secret), 500, "internal", 0, true},
 	} {
 		f := w.FrontWith(t, func(cfg *apitest.Config) { cfg.Issuing.StatusLog = writes{c.err} })
-		answer := f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: w.OperatedToken, Body: body})
+		answer := f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.BatchesPath,
+			Kind:   route.JSONType,
+			Token:  w.OperatedToken,
+			Body:   body,
+		})
 		p := apitest.WantProblem(t, answer.Result(), c.status, c.code)
 		if p.Expected != c.expected {
 			t.Errorf("%v: expected %d, want %d", c.err, p.Expected, c.expected)
@@ -148,9 +163,22 @@ func TestErrors(t *testing.T) {
 func TestSlow(t *testing.T) {
 	w := apitest.Open(t)
 	for _, c := range []struct{ name, sent, want string }{
-		{"stops in the middle", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1000\r\n\r\nHT1:", "upload-stalled"},
-		{"stops between chunks", "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nHT1:\r\n", "upload-stalled"},
-		{"a batch that stops", "POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken + "\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n\x01", "upload-stalled"},
+		{
+			"stops in the middle",
+			"POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nContent-Length: 1000\r\n\r\nHT1:",
+			"upload-stalled",
+		},
+		{
+			"stops between chunks",
+			"POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nHT1:\r\n",
+			"upload-stalled",
+		},
+		{
+			"a batch that stops",
+			"POST /v1/status-batches HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + w.OwnToken +
+				"\r\nContent-Type: application/cose\r\nContent-Length: 1000\r\n\r\n\x01",
+			"upload-stalled",
+		},
 		{"a header that stops", "POST /v1/verify HTTP/1.1\r\nHost:", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -161,7 +189,9 @@ func TestSlow(t *testing.T) {
 				}
 				resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 				if c.want == "" {
-					if err == nil && resp.StatusCode != http.StatusRequestTimeout && resp.StatusCode != http.StatusBadRequest {
+					if err == nil &&
+						resp.StatusCode != http.StatusRequestTimeout &&
+						resp.StatusCode != http.StatusBadRequest {
 						t.Errorf("status %d for half a header, want the connection cut off", resp.StatusCode)
 					}
 					return
@@ -183,7 +213,10 @@ func TestEndless(t *testing.T) {
 		conn := dialInBubble(t, w)
 		go func() {
 			chunk := "1000\r\n" + strings.Repeat("0", 0x1000) + "\r\n"
-			_, err := io.WriteString(conn, "POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n")
+			_, err := io.WriteString(
+				conn,
+				"POST /v1/verify HTTP/1.1\r\nHost: x\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n",
+			)
 			for err == nil {
 				_, err = io.WriteString(conn, chunk)
 			}

@@ -10,7 +10,12 @@ import (
 )
 
 func TestProblemLanguage(t *testing.T) {
-	for header, want := range map[string]string{"zh-CN,en;q=0.8": "没有领导节点", "": "no leader", "en,zh;q=0.5": "no leader", "tr": "no leader"} {
+	for header, want := range map[string]string{
+		"zh-CN,en;q=0.8": "没有领导节点",
+		"":               "no leader",
+		"en,zh;q=0.5":    "no leader",
+		"tr":             "no leader",
+	} {
 		w := httptest.NewRecorder()
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.Header.Set("Accept-Language", header)

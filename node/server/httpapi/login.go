@@ -12,8 +12,13 @@ import (
 )
 
 var (
-	errNoCertificate = route.NewProblem(http.StatusUnauthorized, "no-certificate", "The connection has no TLCP client certificate", "")
-	errTwoLogins     = trust.Refuse(trust.Malformed, "send either a token, a session or a certificate")
+	errNoCertificate = route.NewProblem(
+		http.StatusUnauthorized,
+		"no-certificate",
+		"The connection has no TLCP client certificate",
+		"",
+	)
+	errTwoLogins = trust.Refuse(trust.Malformed, "send either a token, a session or a certificate")
 )
 
 func (h *sessionHandler) showChallenge(c *route.Call) error {

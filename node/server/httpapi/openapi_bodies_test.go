@@ -73,7 +73,13 @@ func TestOnlyResponsesAllowNewMembers(t *testing.T) {
 	if err := json.Unmarshal(httpapi.OpenAPI(), &d); err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]any{"Verdict": nil, "Reason": nil, "Problem": nil, "Request": false, "Events": false} {
+	for name, want := range map[string]any{
+		"Verdict": nil,
+		"Reason":  nil,
+		"Problem": nil,
+		"Request": false,
+		"Events":  false,
+	} {
 		if got := d.Components.Schemas[name]["additionalProperties"]; got != want || d.Components.Schemas[name] == nil {
 			t.Errorf("additionalProperties of %s = %v, want %v", name, got, want)
 		}

@@ -61,7 +61,8 @@ func record(t *testing.T) exchanges {
 	events := api.Events{
 		Authority: w.Operated.Code,
 		Events: []api.Event{
-			{Handle: name, Status: "suspended", Reason: "暂扣六个月"}, {Seal: &api.SealName{ID: "31010100000001"}, Status: "lost"},
+			{Handle: name, Status: "suspended", Reason: "暂扣六个月"},
+			{Seal: &api.SealName{ID: "31010100000001"}, Status: "lost"},
 		},
 	}
 	for _, c := range []struct {
@@ -85,7 +86,12 @@ func record(t *testing.T) exchanges {
 	send(refusal, "/v1/credentials/status?province=310000&handle=1", nil)
 	for _, r := range node.Routes() {
 		path, isGet := strings.CutPrefix(r.Pattern, "GET ")
-		if isGet && r.Out != nil && r.Answer == "" && r.Audit != route.AuditChange && !strings.Contains(path, "{") && recorded[r.Pattern].Response == nil {
+		if isGet &&
+			r.Out != nil &&
+			r.Answer == "" &&
+			r.Audit != route.AuditChange &&
+			!strings.Contains(path, "{") &&
+			recorded[r.Pattern].Response == nil {
 			send(r.Pattern, path, nil)
 		}
 	}
@@ -138,7 +144,8 @@ func TestOpenAPIExamples(t *testing.T) {
 	}
 	for name, x := range record(t) {
 		if err := x.fits(described, name); err != nil || kept[name].Response == nil {
-			t.Errorf("%s has no example, or its answer does not fit (%v); run go generate ./node/server/httpapi", name, err)
+			t.Errorf("%s has no example, or its answer does not fit (%v); run go generate ./node/server/httpapi",
+				name, err)
 		}
 	}
 }

@@ -17,35 +17,130 @@ const (
 
 // sharingDocs describes the operations of package sharing, whose tests check that none is missing. "!" marks a required member of data.
 var sharingDocs = []struct{ path, zh, en, members, returns string }{
-	{nationalPath + "query", "证照检索", "Find a holder's licences",
-		"certificateHolderCode! certificateTypeCode! certificateHolder certificateHolderTypeCode" + askMembers, "[{certificateIdentifier, certificateName}]"},
-	{nationalPath + "queryinfo", "证照信息获取", "Read fields", "certificateIdentifier! metadataRange authCode" + askMembers, "{certificateData}"},
-	{nationalPath + "downloadfile", "证照文件下载", "Get a copy", copyMembers + askMembers, "{certificateIdentifier, contentType, content}"},
-	{nationalPath + "getdownloadurl", "获取下载地址", "Get a link to a copy", copyMembers + askMembers, "{certificateIdentifier, contentType, content}"},
-	{nationalPath + "verifyinfo", "证照信息验证", "Compare fields", "certificateData!" + askMembers, "{result, message}"},
+	{
+		nationalPath + "query",
+		"证照检索",
+		"Find a holder's licences",
+		"certificateHolderCode! certificateTypeCode! certificateHolder certificateHolderTypeCode" + askMembers,
+		"[{certificateIdentifier, certificateName}]",
+	},
+	{
+		nationalPath + "queryinfo",
+		"证照信息获取",
+		"Read fields",
+		"certificateIdentifier! metadataRange authCode" + askMembers,
+		"{certificateData}",
+	},
+	{
+		nationalPath + "downloadfile",
+		"证照文件下载",
+		"Get a copy",
+		copyMembers + askMembers,
+		"{certificateIdentifier, contentType, content}",
+	},
+	{
+		nationalPath + "getdownloadurl",
+		"获取下载地址",
+		"Get a link to a copy",
+		copyMembers + askMembers,
+		"{certificateIdentifier, contentType, content}",
+	},
+	{
+		nationalPath + "verifyinfo",
+		"证照信息验证",
+		"Compare fields",
+		"certificateData!" + askMembers,
+		"{result, message}",
+	},
 	{nationalPath + "verifyfile", "证照文件验证", "Verify a file", "certificate!", "{result, message}"},
 	{"/CertShare/queryCertInfo", "按标识获取信息", "Read fields", "certIdentifier!" + infoMembers, "{certData}"},
-	{"/CertShare/queryCertInfoByHolderCode", "按持证人获取信息", "Read fields by holder", byHolder + infoMembers, "{certData}"},
+	{
+		"/CertShare/queryCertInfoByHolderCode",
+		"按持证人获取信息",
+		"Read fields by holder",
+		byHolder + infoMembers,
+		"{certData}",
+	},
 	{"/CertShare/getDataByHolder", "按持证人获取信息", "Read fields by holder", byHolder + infoMembers, "{certData}"},
-	{"/CertShare/queryCertInfoByQRcode", "按二维码获取信息", "Read fields by a scanned code", "qrcode! certTypeCode pattern" + infoMembers, "{certData}"},
-	{"/CertShare/getDateByQRcode", "按二维码获取信息", "Read fields by a scanned code", "qrcode! certTypeCode pattern" + infoMembers, "{certData}"},
-	{"/CertShare/queryCertInfosByVerifyTrx", "凭授权获取信息", "Read fields after consent", "trxId! certTypeCode! clerk", "{certData}"},
-	{"/CertShare/downloadFile", "证照文件下载", "Get a copy", copyMembers + askMembers, "{certIdentifier, contentType, content}"},
+	{
+		"/CertShare/queryCertInfoByQRcode",
+		"按二维码获取信息",
+		"Read fields by a scanned code",
+		"qrcode! certTypeCode pattern" + infoMembers,
+		"{certData}",
+	},
+	{
+		"/CertShare/getDateByQRcode",
+		"按二维码获取信息",
+		"Read fields by a scanned code",
+		"qrcode! certTypeCode pattern" + infoMembers,
+		"{certData}",
+	},
+	{
+		"/CertShare/queryCertInfosByVerifyTrx",
+		"凭授权获取信息",
+		"Read fields after consent",
+		"trxId! certTypeCode! clerk",
+		"{certData}",
+	},
+	{
+		"/CertShare/downloadFile",
+		"证照文件下载",
+		"Get a copy",
+		copyMembers + askMembers,
+		"{certIdentifier, contentType, content}",
+	},
 	{"/CertShare/downloadUrl", "获取下载地址", "Get a link to a copy",
 		"certIdentifier! expiryTime fileType authCode" + askMembers, "{certIdentifier, contentType, content}"},
 	{"/CertShare/downloadUrlsByHolderCode", "按持证人获取下载地址", "Get links by holder",
 		byHolder + " expiryTime fileType" + askMembers, "[{certIdentifier, contentType, content}]"},
-	{"/CertShare/verifyCertInfo", "证照信息验证", "Compare fields", "certTypeCode! certData!" + askMembers, "{result, message}"},
-	{"/CertShare/verifyFile", "证照文件验证", "Verify a file", "contentType! content! certTypeCode useCause", "{result, message}"},
-	{"/CertShare/getCertRemarkInfo", "字段说明", "List the standard fields", "certTypeCode! certName", "{certTypeCode, certData}"},
-	{"/gb/csj/zzj/verifyqrcode.do", "扫码登录", "Name the person who shows a live code", "qrcode! pattern" + askMembers, "{userinfo}"},
-	{"/ChannelVerify/begin/verify", "请求持证人授权", "Ask for the holder's consent", "qrcode! certCodes!" + askMembers, "{trxId}"},
+	{
+		"/CertShare/verifyCertInfo",
+		"证照信息验证",
+		"Compare fields",
+		"certTypeCode! certData!" + askMembers,
+		"{result, message}",
+	},
+	{
+		"/CertShare/verifyFile",
+		"证照文件验证",
+		"Verify a file",
+		"contentType! content! certTypeCode useCause",
+		"{result, message}",
+	},
+	{
+		"/CertShare/getCertRemarkInfo",
+		"字段说明",
+		"List the standard fields",
+		"certTypeCode! certName",
+		"{certTypeCode, certData}",
+	},
+	{
+		"/gb/csj/zzj/verifyqrcode.do",
+		"扫码登录",
+		"Name the person who shows a live code",
+		"qrcode! pattern" + askMembers,
+		"{userinfo}",
+	},
+	{
+		"/ChannelVerify/begin/verify",
+		"请求持证人授权",
+		"Ask for the holder's consent",
+		"qrcode! certCodes!" + askMembers,
+		"{trxId}",
+	},
 	{"/ChannelVerify/current/status", "查询授权状态", "Poll for consent", "trxId!", "{verifyStatus}"},
 }
 
 // membersOf returns the schema of an object with the given members, in the notation of sharingDocs.
 func membersOf(members string) object {
-	other := map[string]string{"useCause": "object", "certData": "object", "metadataRange": "array", "certCodes": "array", "status": "integer"}
+	other := map[string]string{
+		"useCause":      "object",
+		"certData":      "object",
+		"metadataRange": "array",
+		"certCodes":     "array",
+		"status":        "integer",
+	}
 	properties := object{}
 	required := []string{}
 	for member := range strings.FieldsSeq(members) {
@@ -89,9 +184,14 @@ func sharingPaths() object {
 			"responses": object{
 				"200": object{
 					"description": "Success if head.status is 0, otherwise a refusal",
-					"content":     message("status! message!", object{"description": "Unless refused or encrypted: " + d.returns}),
+					"content": message("status! message!", object{
+						"description": "Unless refused or encrypted: " + d.returns,
+					}),
 				},
-				"408": object{"description": "The upload has stalled", "content": message("status! message!", object{})},
+				"408": object{
+					"description": "The upload has stalled",
+					"content":     message("status! message!", object{}),
+				},
 			},
 		})
 	}

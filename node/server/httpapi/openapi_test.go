@@ -49,18 +49,37 @@ func leaves() map[reflect.Type]*jsonschema.Schema {
 		}
 	}
 	return map[reflect.Type]*jsonschema.Schema{
-		reflect.TypeFor[trust.Time]():       {Type: "string", Format: "date-time", Description: "RFC 3339 in UTC, whole seconds", Examples: []any{trust.Time(1795334400)}},
+		reflect.TypeFor[trust.Time](): {
+			Type:        "string",
+			Format:      "date-time",
+			Description: "RFC 3339 in UTC, whole seconds",
+			Examples:    []any{trust.Time(1795334400)},
+		},
 		reflect.TypeFor[trust.Province]():   text("^[1-9][0-9]{5}$", "six digits such as 310000"),
 		reflect.TypeFor[trust.Digest]():     hash,
 		reflect.TypeFor[trust.KeyID]():      hash,
 		reflect.TypeFor[trust.Subject]():    hash,
 		reflect.TypeFor[sm2sig.PublicKey](): text("", "SubjectPublicKeyInfo, DER in base64"),
-		reflect.TypeFor[api.LineID]():       {Types: []string{"string", "number"}, Description: "copied from the request line"},
+		reflect.TypeFor[api.LineID](): {
+			Types:       []string{"string", "number"},
+			Description: "copied from the request line",
+		},
 		reflect.TypeFor[[]byte]():           text("", "base64"),
 		reflect.TypeFor[json.RawMessage]():  {},
 		reflect.TypeFor[statuslog.Status](): words(statuses...),
-		reflect.TypeFor[verdict.Result]():   words(verdict.Valid, verdict.Invalid, verdict.Indeterminate, verdict.NotRead),
-		reflect.TypeFor[verdict.Outcome]():  words(verdict.Skipped, verdict.Passed, verdict.Unknown, verdict.Unread, verdict.Failed),
+		reflect.TypeFor[verdict.Result](): words(
+			verdict.Valid,
+			verdict.Invalid,
+			verdict.Indeterminate,
+			verdict.NotRead,
+		),
+		reflect.TypeFor[verdict.Outcome](): words(
+			verdict.Skipped,
+			verdict.Passed,
+			verdict.Unknown,
+			verdict.Unread,
+			verdict.Failed,
+		),
 	}
 }
 
@@ -176,7 +195,9 @@ func commentsOf(t *testing.T, dirs ...string) map[string]string {
 			t.Fatal(err)
 		}
 		for _, e := range entries {
-			if !strings.HasSuffix(e.Name(), ".go") || strings.HasSuffix(e.Name(), "_test.go") || undescribed[dir+"/"+e.Name()] {
+			if !strings.HasSuffix(e.Name(), ".go") ||
+				strings.HasSuffix(e.Name(), "_test.go") ||
+				undescribed[dir+"/"+e.Name()] {
 				continue
 			}
 			file, err := parser.ParseFile(token.NewFileSet(), dir+"/"+e.Name(), nil, parser.ParseComments)
@@ -194,7 +215,9 @@ func commentsOf(t *testing.T, dirs ...string) map[string]string {
 					if form, ok := x.Type.(*ast.StructType); ok {
 						for _, member := range form.Fields.List {
 							for _, name := range member.Names {
-								comments[x.Name.Name+"."+name.Name] = strings.TrimSpace(oneLine(member.Doc) + " " + oneLine(member.Comment))
+								comments[x.Name.Name+"."+name.Name] = strings.TrimSpace(
+									oneLine(member.Doc) + " " + oneLine(member.Comment),
+								)
 							}
 						}
 					}
@@ -211,7 +234,10 @@ func oneLine(g *ast.CommentGroup) string { return strings.Join(strings.Fields(g.
 func refTo(v any) map[string]any {
 	x := reflect.TypeOf(v)
 	if x.Kind() == reflect.Slice {
-		return map[string]any{"type": "array", "items": map[string]any{"$ref": "#/components/schemas/" + x.Elem().Name()}}
+		return map[string]any{
+			"type":  "array",
+			"items": map[string]any{"$ref": "#/components/schemas/" + x.Elem().Name()},
+		}
 	}
 	return map[string]any{"$ref": "#/components/schemas/" + x.Name()}
 }
@@ -228,17 +254,27 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 			continue
 		}
 		method, path, _ := strings.Cut(r.Pattern, " ")
-		id := strings.ToLower(method) + strings.NewReplacer("/v1", "", "/", "-", ".", "-", "{", "", "}", "").Replace(path)
+		id := strings.ToLower(method) +
+			strings.NewReplacer("/v1", "", "/", "-", ".", "-", "{", "", "}", "").Replace(path)
 		operation := object{"operationId": id, "summary": r.EN, "x-summary-zh": r.ZH, "tags": []string{tagOf(path)}}
 		var parameters []object
 		for _, name := range strings.Fields(r.URLQuery) {
 			parameters = append(parameters, object{"name": name, "in": "query", "schema": object{"type": "string"}})
 		}
 		for _, m := range regexp.MustCompile(`\{(\w+)\}`).FindAllStringSubmatch(path, -1) {
-			parameters = append(parameters, object{"name": m[1], "in": "path", "required": true, "schema": object{"type": "string"}})
+			parameters = append(parameters, object{
+				"name":     m[1],
+				"in":       "path",
+				"required": true,
+				"schema":   object{"type": "string"},
+			})
 		}
 		if r.Header != "" {
-			parameters = append(parameters, object{"name": r.Header, "in": "header", "schema": object{"type": "string"}})
+			parameters = append(parameters, object{
+				"name":   r.Header,
+				"in":     "header",
+				"schema": object{"type": "string"},
+			})
 		}
 		if parameters != nil {
 			operation["parameters"] = parameters
@@ -280,16 +316,39 @@ func openAPI(t *testing.T, shown exchanges) []byte {
 	}
 	text, err := json.MarshalIndent(object{
 		"openapi": "3.1.0",
-		"info":    object{"title": "Hutong 互通", "version": "1", "description": "docs/integrate/http.md explains the API, and docs/formats/http.md lists the error codes."},
-		"paths":   paths,
-		"tags":    tags,
+		"info": object{
+			"title":       "Hutong 互通",
+			"version":     "1",
+			"description": "docs/integrate/http.md explains the API, and docs/formats/http.md lists the error codes.",
+		},
+		"paths": paths,
+		"tags":  tags,
 		"components": object{
-			"schemas": json.RawMessage(bytes.ReplaceAll(components, []byte("#/$defs/"), []byte("#/components/schemas/"))),
+			"schemas": json.RawMessage(bytes.ReplaceAll(
+				components,
+				[]byte("#/$defs/"),
+				[]byte("#/components/schemas/"),
+			)),
 			"securitySchemes": object{
-				"token":     object{"type": "http", "scheme": "bearer"},
-				"signature": object{"type": "apiKey", "in": "header", "name": "Signature", "description": "RFC 9421 with SM2, with Signature-Input and Content-Digest; see docs/formats/signed-request.md"},
-				"tlcp":      object{"type": "apiKey", "in": "header", "name": api.LoginHeader, "description": "The value tlcp, together with an enrolled TLCP client certificate"},
-				"session":   object{"type": "apiKey", "in": "header", "name": api.SessionHeader, "description": "SessionUser.id, together with the session cookie"},
+				"token": object{"type": "http", "scheme": "bearer"},
+				"signature": object{
+					"type":        "apiKey",
+					"in":          "header",
+					"name":        "Signature",
+					"description": "RFC 9421 with SM2, with Signature-Input and Content-Digest; see docs/formats/signed-request.md",
+				},
+				"tlcp": object{
+					"type":        "apiKey",
+					"in":          "header",
+					"name":        api.LoginHeader,
+					"description": "The value tlcp, together with an enrolled TLCP client certificate",
+				},
+				"session": object{
+					"type":        "apiKey",
+					"in":          "header",
+					"name":        api.SessionHeader,
+					"description": "SessionUser.id, together with the session cookie",
+				},
 			},
 		},
 	}, "", " ")
@@ -308,7 +367,10 @@ func TestOpenAPI(t *testing.T) {
 		}
 	}
 	if held, err := os.ReadFile(openAPIFile); err != nil || !bytes.Equal(held, text) {
-		t.Errorf("openapi.json is out of date (%v); regenerate it: go test ./node/server/httpapi -run TestOpenAPI -openapi", err)
+		t.Errorf(
+			"openapi.json is out of date (%v); regenerate it: go test ./node/server/httpapi -run TestOpenAPI -openapi",
+			err,
+		)
 	}
 }
 
@@ -348,14 +410,22 @@ func security(r route.Route) []object {
 
 // responses returns all responses of a route, given the content of a success.
 func responses(r route.Route, content object) object {
-	all := object{"default": object{"description": "RFC 9457", "content": object{problemType: object{"schema": refTo(api.Problem{})}}}}
+	all := object{
+		"default": object{
+			"description": "RFC 9457",
+			"content":     object{problemType: object{"schema": refTo(api.Problem{})}},
+		},
+	}
 	if len(content) == 0 {
 		all["303"] = object{"description": "See Other"}
 	} else {
 		all["200"] = object{"description": "OK", "content": content}
 	}
 	if r.In != nil || r.Media != "" {
-		all["408"] = object{"description": api.UploadStalled + ": 64 KiB of the body took more than 10 s", "content": all["default"].(object)["content"]}
+		all["408"] = object{
+			"description": api.UploadStalled + ": 64 KiB of the body took more than 10 s",
+			"content":     all["default"].(object)["content"],
+		}
 	}
 	if r.Header == "If-None-Match" {
 		all["304"] = object{"description": "Not Modified"}

@@ -55,15 +55,29 @@ func TestFederationTellsOperatorsMore(t *testing.T) {
 		t.Fatalf("without a token: %s, want provinces and no peer", answer.Body)
 	}
 	p := state.Provinces[0]
-	if p.Standing != registry.StandingFresh || p.HeadLag != 2 || p.LogLag != 5 || p.Refusals["rollback"] != 1 || p.LastErrorAt != trust.Time(1000) {
+	if p.Standing != registry.StandingFresh ||
+		p.HeadLag != 2 ||
+		p.LogLag != 5 ||
+		p.Refusals["rollback"] != 1 ||
+		p.LastErrorAt != trust.Time(1000) {
 		t.Errorf("province = %+v, want it fresh with its lag, refusals and error", p)
 	}
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/federation", Token: secret}), &state)
 	if p := state.Provinces[0]; p.Source == "" || len(p.Peers) != 1 || !p.Peers[0].Undialable {
 		t.Errorf("with an operator's token: %+v, want the source and the peers", p)
 	}
-	apitest.WantProblem(t, f.Send(apitest.Request{Path: "/v1/federation", Token: w.OwnToken}).Result(), http.StatusForbidden, "forbidden")
-	apitest.WantProblem(t, f.Send(apitest.Request{Path: "/v1/federation", Token: "none"}).Result(), http.StatusUnauthorized, "unauthorized")
+	apitest.WantProblem(
+		t,
+		f.Send(apitest.Request{Path: "/v1/federation", Token: w.OwnToken}).Result(),
+		http.StatusForbidden,
+		"forbidden",
+	)
+	apitest.WantProblem(
+		t,
+		f.Send(apitest.Request{Path: "/v1/federation", Token: "none"}).Result(),
+		http.StatusUnauthorized,
+		"unauthorized",
+	)
 
 	var file evidence.File
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/federation/evidence"}), &file)

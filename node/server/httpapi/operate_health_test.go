@@ -36,9 +36,21 @@ func TestReadyAsksTheNode(t *testing.T) {
 		line   string
 	}{
 		{healthy{}, http.StatusOK, "[+] disk ok\n"},
-		{healthy{Disk: "a test write has been under way for 3s"}, http.StatusServiceUnavailable, "[-] disk: a test write has been under way for 3s\n"},
-		{healthy{Clock: "this node's clock is 31s behind"}, http.StatusServiceUnavailable, "[-] clock: this node's clock is 31s behind\n"},
-		{healthy{}, http.StatusOK, "[!] node 310000-2 of this cluster is down or far behind since 2027-01-15T07:43:20Z\n[!] node 310000-3 of this cluster is down or far behind\n"},
+		{
+			healthy{Disk: "a test write has been under way for 3s"},
+			http.StatusServiceUnavailable,
+			"[-] disk: a test write has been under way for 3s\n",
+		},
+		{
+			healthy{Clock: "this node's clock is 31s behind"},
+			http.StatusServiceUnavailable,
+			"[-] clock: this node's clock is 31s behind\n",
+		},
+		{
+			healthy{},
+			http.StatusOK,
+			"[!] node 310000-2 of this cluster is down or far behind since 2027-01-15T07:43:20Z\n[!] node 310000-3 of this cluster is down or far behind\n",
+		},
 	} {
 		f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
 			cfg.Reader = apitest.FixedView{View: registry.New(healthyView(now)), LeaderID: "a"}
@@ -47,7 +59,8 @@ func TestReadyAsksTheNode(t *testing.T) {
 		})
 		got := f.Send(apitest.Request{Path: "/readyz?verbose"})
 		if got.Code != test.status || !strings.Contains(got.Body.String(), test.line) {
-			t.Errorf("GET /readyz?verbose with %+v = %d %q, want %d and %q", test.health, got.Code, got.Body, test.status, test.line)
+			t.Errorf("GET /readyz?verbose with %+v = %d %q, want %d and %q",
+				test.health, got.Code, got.Body, test.status, test.line)
 		}
 	}
 }
@@ -74,7 +87,8 @@ func TestWarnings(t *testing.T) {
 				got := f.Send(apitest.Request{Path: path})
 				for _, text := range []string{"hutong national new-epoch"} {
 					if got.Code != http.StatusOK || strings.Contains(got.Body.String(), text) != (text == test.want) {
-						t.Errorf("GET %s = %d %s, want 200 with only the warning %q", path, got.Code, got.Body, test.want)
+						t.Errorf("GET %s = %d %s, want 200 with only the warning %q",
+							path, got.Code, got.Body, test.want)
 					}
 				}
 			}
@@ -90,7 +104,12 @@ func TestVerdictWithClockInDoubt(t *testing.T) {
 		cfg.Clock = func() time.Time { return time.Now().AddDate(30, 0, 0) }
 		cfg.Operate.Health = healthy{Clock: "ahead"}
 	})
-	got := f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/verify", Kind: "text/plain", Body: code}).Body.String()
+	got := f.Send(apitest.Request{
+		Method: http.MethodPost,
+		Path:   "/v1/verify",
+		Kind:   "text/plain",
+		Body:   code,
+	}).Body.String()
 	if !strings.Contains(got, `"result":"indeterminate"`) || !strings.Contains(got, "clock-in-doubt") {
 		t.Errorf("POST /v1/verify = %s, want indeterminate with clock-in-doubt", got)
 	}

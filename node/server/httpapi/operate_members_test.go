@@ -95,7 +95,13 @@ func TestMembers(t *testing.T) {
 		cfg.Operate.Members = c
 	})
 	post := func(path, token, body string) apitest.Request {
-		return apitest.Request{Method: http.MethodPost, Path: "/v1/cluster/" + path, Kind: "application/json", Token: token, Body: body}
+		return apitest.Request{
+			Method: http.MethodPost,
+			Path:   "/v1/cluster/" + path,
+			Kind:   "application/json",
+			Token:  token,
+			Body:   body,
+		}
 	}
 	for _, test := range []struct {
 		send apitest.Request
@@ -113,17 +119,25 @@ func TestMembers(t *testing.T) {
 	} {
 		c.asked = nil
 		if got := f.Send(test.send); got.Code != http.StatusOK || !slices.Equal(c.asked, []string{test.asks}) {
-			t.Errorf("%s = %d %s and asks for %q, want 200 and %q", test.send.Path, got.Code, got.Body, c.asked, test.asks)
+			t.Errorf("%s = %d %s and asks for %q, want 200 and %q",
+				test.send.Path, got.Code, got.Body, c.asked, test.asks)
 		}
 		c.asked = nil
-		for token, status := range map[string]int{"": http.StatusUnauthorized, "ht_nobody": http.StatusUnauthorized, authority: http.StatusForbidden} {
+		for token, status := range map[string]int{
+			"":          http.StatusUnauthorized,
+			"ht_nobody": http.StatusUnauthorized,
+			authority:   http.StatusForbidden,
+		} {
 			refused := test.send
 			refused.Token = token
 			code := map[int]string{http.StatusUnauthorized: "unauthorized", http.StatusForbidden: "forbidden"}[status]
 			apitest.WantProblem(t, f.Send(refused).Result(), status, code)
 		}
 		if test.send.Method == http.MethodPost {
-			for _, body := range []string{"", "{}", `{"id":7}`, `{"id":"n2","more":1}`, `{"seconds":0}`, `{"seconds":86401}`, `{"seconds":-1}`} {
+			for _, body := range []string{
+				"", "{}", `{"id":7}`, `{"id":"n2","more":1}`, `{"seconds":0}`, `{"seconds":86401}`,
+				`{"seconds":-1}`,
+			} {
 				if test.asks == "finalize" && (body == "" || body == "{}") {
 					continue // it has no parameters
 				}
@@ -159,11 +173,18 @@ func TestJoin(t *testing.T) {
 		cfg.Tokens = apitest.Must[*access.Tokens](t)(access.OpenTokens(path))
 		cfg.Operate.Members = c
 	})
-	send := apitest.Request{Method: http.MethodPost, Path: "/v1/cluster/join-tokens", Kind: "application/json", Token: operator, Body: `{"seconds":60}`}
+	send := apitest.Request{
+		Method: http.MethodPost,
+		Path:   "/v1/cluster/join-tokens",
+		Kind:   "application/json",
+		Token:  operator,
+		Body:   `{"seconds":60}`,
+	}
 	var made api.JoinToken
 	apitest.Read(t, f.Send(send), &made)
 	if want := sm3.Sum([]byte(made.Token)); c.digest != want || c.expires != made.Expires {
-		t.Errorf("the cluster has %s until %s, want the digest of the token, %s, until %s", c.digest, c.expires, want, made.Expires)
+		t.Errorf("the cluster has %s until %s, want the digest of the token, %s, until %s",
+			c.digest, c.expires, want, made.Expires)
 	}
 	if left := made.Expires - trust.TimeOf(time.Now()); left < 50 || left > 61 {
 		t.Errorf("the token is good for %d s, want about 60", left)
@@ -177,7 +198,8 @@ func TestJoin(t *testing.T) {
 	apitest.Read(t, f.Send(send), &nodes)
 	want := "join n4 127.0.0.1:1"
 	if c.digest != sm3.Sum([]byte(made.Token)) || c.asked[0] != want || len(nodes.Nodes) != 1 {
-		t.Errorf("joining asks for %q with %s and answers %+v, want %q, the token's digest and the nodes", c.asked, c.digest, nodes, want)
+		t.Errorf("joining asks for %q with %s and answers %+v, want %q, the token's digest and the nodes",
+			c.asked, c.digest, nodes, want)
 	}
 	c.err = trust.Refuse(trust.BadToken, "used")
 	apitest.WantProblem(t, f.Send(send).Result(), http.StatusForbidden, "bad-token")

@@ -70,7 +70,11 @@ func TestReady(t *testing.T) {
 			v := healthyView(now)
 			c.change(&v)
 			f := apitest.Open(t).FrontWith(t, func(cfg *apitest.Config) {
-				cfg.Reader = apitest.FixedView{View: registry.New(v), LeaderID: c.leader, Behind: c.failed == "caught-up"}
+				cfg.Reader = apitest.FixedView{
+					View:     registry.New(v),
+					LeaderID: c.leader,
+					Behind:   c.failed == "caught-up",
+				}
 				cfg.Clock = func() time.Time { return now.Std() }
 			})
 			status := http.StatusOK
@@ -88,7 +92,8 @@ func TestReady(t *testing.T) {
 			}
 			verbose := f.Send(apitest.Request{Path: "/readyz?verbose"})
 			if verbose.Code != status || !strings.HasSuffix(verbose.Body.String(), word) {
-				t.Errorf("GET /readyz?verbose = %d %q, want %d and %q at its end", verbose.Code, verbose.Body, status, word)
+				t.Errorf("GET /readyz?verbose = %d %q, want %d and %q at its end",
+					verbose.Code, verbose.Body, status, word)
 			}
 			for _, name := range []string{"leader", "caught-up", "clock", "national-list", "federation"} {
 				line := "[+] " + name + " ok\n"
@@ -143,7 +148,9 @@ func healthyView(now trust.Time) registry.View {
 	for _, code := range []trust.Province{"310000", "330000", "440000"} {
 		h := &head.Document{}
 		h.Head = head.Head{Province: code, Sequence: 1, Issued: now, NationalList: head.NationalRef{Sequence: 1}}
-		l := (&list.Evaluated{Document: &list.Document{List: list.List{Province: code, Number: 1, NextUpdate: now + 86400}}}).Indexed()
+		l := (&list.Evaluated{
+			Document: &list.Document{List: list.List{Province: code, Number: 1, NextUpdate: now + 86400}},
+		}).Indexed()
 		v.Provinces[code] = &registry.Province{
 			Code:  code,
 			Entry: &national.Province{Code: code, Status: national.Admitted},

@@ -33,7 +33,11 @@ func TestSnapshot(t *testing.T) {
 	if err != nil || label.Province != sample.Code {
 		t.Errorf("VerifyBackup(the answer) = %+v, %v; want a backup of %s", label, err, sample.Code)
 	}
-	for token, status := range map[string]int{"": http.StatusUnauthorized, "ht_nobody": http.StatusUnauthorized, authority: http.StatusForbidden} {
+	for token, status := range map[string]int{
+		"":          http.StatusUnauthorized,
+		"ht_nobody": http.StatusUnauthorized,
+		authority:   http.StatusForbidden,
+	} {
 		get.Token = token
 		code := map[int]string{http.StatusUnauthorized: "unauthorized", http.StatusForbidden: "forbidden"}[status]
 		apitest.WantProblem(t, f.Send(get).Result(), status, code)

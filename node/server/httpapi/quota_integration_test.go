@@ -69,19 +69,45 @@ func TestFloodOfBodies(t *testing.T) {
 	}{
 		{apitest.Request{Path: apitest.VerifyPath, Kind: formats.OFDType}, api.MaxFile, f.Shared.VerifyBodies},
 		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType}, list.MaxBytes, f.Shared.ListBodies},
-		{apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken}, statuslog.MaxBatchBytes, f.Shared.TokenBodies},
+		{
+			apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken},
+			statuslog.MaxBatchBytes,
+			f.Shared.TokenBodies,
+		},
 	}
 	others := func(t *testing.T) {
 		var v verdict.Verdict
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: formats.OFDType, Body: strings.Repeat("x", api.MaxFile)}), &v)
+		apitest.Read(t, f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.VerifyPath,
+			Kind:   formats.OFDType,
+			Body:   strings.Repeat("x", api.MaxFile),
+		}), &v)
 		var accepted api.ListAccepted
 		next := w.TrustList(currentList(w).List.Number+1, currentList(w).Digest, nil)
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/trust-lists", Kind: route.JSONType, Body: string(next)}), &accepted)
+		apitest.Read(t, f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   "/v1/trust-lists",
+			Kind:   route.JSONType,
+			Body:   string(next),
+		}), &accepted)
 		_, handle := apitest.Issue(t, w.Operated)
 		events := fmt.Sprintf(`{"authority":%q,"events":[{"handle":"%x","status":"revoked"}]}`, w.Operated.Code, handle)
 		var receipt api.Receipt
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: w.OperatedToken, Body: events}), &receipt)
-		huge := apitest.Request{Method: http.MethodPost, Path: apitest.CRLsPath, Kind: api.CRLType, Token: w.OwnToken, Body: string(make([]byte, certs.MaxCRLSize))}
+		apitest.Read(t, f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.BatchesPath,
+			Kind:   route.JSONType,
+			Token:  w.OperatedToken,
+			Body:   events,
+		}), &receipt)
+		huge := apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.CRLsPath,
+			Kind:   api.CRLType,
+			Token:  w.OwnToken,
+			Body:   string(make([]byte, certs.MaxCRLSize)),
+		}
 		apitest.WantProblem(t, f.Send(huge).Result(), http.StatusBadRequest, "malformed")
 	}
 	t.Run("announced", func(t *testing.T) {
@@ -97,7 +123,8 @@ func TestFloodOfBodies(t *testing.T) {
 			n := k.in.Limit()/k.size + 1
 			busy := flood(t, f, n, k.Request, k.size, k.size-1)
 			if used, _ := k.in.Used(); busy == 0 || busy == n || used > k.in.Limit()/4 {
-				t.Errorf("%s: %d of %d bodies were refused, %d bytes are held; want some, and at most a quarter of %d", k.Path, busy, n, used, k.in.Limit())
+				t.Errorf("%s: %d of %d bodies were refused, %d bytes are held; want some, and at most a quarter of %d",
+					k.Path, busy, n, used, k.in.Limit())
 			}
 		}
 		others(t)

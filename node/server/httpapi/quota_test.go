@@ -42,16 +42,46 @@ func TestOverload(t *testing.T) {
 		in    apitest.Request
 		bound *route.BodyQuota
 	}{
-		{apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchType, Token: authority, Body: signed}, f.Shared.TokenBodies},
-		{apitest.Request{Path: apitest.BatchesPath, Kind: route.JSONType, Token: operated, Body: events}, f.Shared.TokenBodies},
+		{
+			apitest.Request{Path: apitest.BatchesPath, Kind: api.BatchType, Token: authority, Body: signed},
+			f.Shared.TokenBodies,
+		},
+		{
+			apitest.Request{Path: apitest.BatchesPath, Kind: route.JSONType, Token: operated, Body: events},
+			f.Shared.TokenBodies,
+		},
 		{apitest.Request{Path: "/v1/national-list", Kind: route.JSONType, Body: national}, f.Shared.ListBodies},
 		{apitest.Request{Path: "/v1/trust-lists", Kind: route.JSONType, Body: list}, f.Shared.ListBodies},
-		{apitest.Request{Path: "/v1/cluster/join-tokens", Kind: route.JSONType, Token: operator, Body: `{"seconds":60}`}, nil},
+		{
+			apitest.Request{
+				Path:  "/v1/cluster/join-tokens",
+				Kind:  route.JSONType,
+				Token: operator,
+				Body:  `{"seconds":60}`,
+			},
+			nil,
+		},
 		{apitest.Request{Path: "/v1/cluster/promote", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
 		{apitest.Request{Path: "/v1/cluster/demote", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
 		{apitest.Request{Path: "/v1/cluster/remove", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
-		{apitest.Request{Path: "/v1/cluster/transfer-leader", Kind: route.JSONType, Token: operator, Body: `{"id":"n2"}`}, nil},
-		{apitest.Request{Path: "/v1/cluster/join", Kind: route.JSONType, Token: "a join token", Body: `{"id":"n2","address":"a:1"}`}, nil},
+		{
+			apitest.Request{
+				Path:  "/v1/cluster/transfer-leader",
+				Kind:  route.JSONType,
+				Token: operator,
+				Body:  `{"id":"n2"}`,
+			},
+			nil,
+		},
+		{
+			apitest.Request{
+				Path:  "/v1/cluster/join",
+				Kind:  route.JSONType,
+				Token: "a join token",
+				Body:  `{"id":"n2","address":"a:1"}`,
+			},
+			nil,
+		},
 	} {
 		c.in.Method = http.MethodPost
 		apitest.WantProblem(t, f.Send(c.in).Result(), http.StatusServiceUnavailable, "busy")

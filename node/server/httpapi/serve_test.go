@@ -26,7 +26,8 @@ func TestVerifyForms(t *testing.T) {
 	f := w.Front(t)
 	good, _ := apitest.Issue(t, w.Own)
 	yesterday := trust.TimeOf(time.Now()).Add(-36 * time.Hour)
-	shared := `{"head":{"status":"0","message":null},"data":{"contentType":"base64","content":"` + base64.StdEncoding.EncodeToString([]byte(good)) + `"}}`
+	shared := `{"head":{"status":"0","message":null},"data":{"contentType":"base64","content":"` +
+		base64.StdEncoding.EncodeToString([]byte(good)) + `"}}`
 	for _, c := range []struct {
 		name string
 		in   apitest.Request
@@ -34,20 +35,105 @@ func TestVerifyForms(t *testing.T) {
 		want verdict.Result
 	}{
 		{"text", apitest.Request{Path: apitest.VerifyPath, Kind: apitest.TextType, Body: good}, false, verdict.Valid},
-		{"text with a charset", apitest.Request{Path: apitest.VerifyPath, Kind: "Text/Plain; charset=utf-8", Body: good}, false, verdict.Valid},
+		{
+			"text with a charset",
+			apitest.Request{Path: apitest.VerifyPath, Kind: "Text/Plain; charset=utf-8", Body: good},
+			false,
+			verdict.Valid,
+		},
 		{"no media type", apitest.Request{Path: apitest.VerifyPath, Body: good}, false, verdict.Valid},
-		{"as curl sends it", apitest.Request{Path: apitest.VerifyPath, Kind: "application/x-www-form-urlencoded", Body: good}, false, verdict.Valid},
-		{"line breaks around", apitest.Request{Path: apitest.VerifyPath, Kind: apitest.TextType, Body: "\n" + good + "\r\n"}, false, verdict.Valid},
-		{"disclose", apitest.Request{Path: apitest.VerifyPath + "?disclose=true", Kind: apitest.TextType, Body: good}, true, verdict.Valid},
-		{"do not disclose", apitest.Request{Path: apitest.VerifyPath + "?disclose=false&acceptStale=true", Kind: apitest.TextType, Body: good}, false, verdict.Valid},
-		{"before it was issued", apitest.Request{Path: apitest.VerifyPath + "?validAt=" + yesterday.String(), Kind: apitest.TextType, Body: good}, false, verdict.Invalid},
-		{"JSON", apitest.Request{Path: apitest.VerifyPath, Kind: route.JSONType, Body: apitest.VerifyBody(t, verdict.Request{Credential: good})}, false, verdict.Valid},
-		{"JSON, disclose", apitest.Request{Path: apitest.VerifyPath, Kind: route.JSONType, Body: apitest.VerifyBody(t, verdict.Request{Credential: good, Disclose: true})}, true, verdict.Valid},
-		{"JSON, before it was issued", apitest.Request{Path: apitest.VerifyPath, Kind: route.JSONType, Body: apitest.VerifyBody(t, verdict.Request{Credential: good, ValidAt: yesterday})}, false, verdict.Invalid},
-		{"a blank more", apitest.Request{Path: apitest.VerifyPath, Kind: apitest.TextType, Body: good + " "}, false, verdict.Valid},
-		{"another media type", apitest.Request{Path: apitest.VerifyPath, Kind: "application/octet-stream", Body: good}, false, verdict.Valid},
-		{"a sharing interface's answer", apitest.Request{Path: apitest.VerifyPath, Kind: route.JSONType, Body: shared}, false, verdict.Valid},
-		{"a sharing interface's answer, disclose", apitest.Request{Path: apitest.VerifyPath + "?disclose=true", Kind: route.JSONType, Body: shared}, true, verdict.Valid},
+		{
+			"as curl sends it",
+			apitest.Request{Path: apitest.VerifyPath, Kind: "application/x-www-form-urlencoded", Body: good},
+			false,
+			verdict.Valid,
+		},
+		{
+			"line breaks around",
+			apitest.Request{Path: apitest.VerifyPath, Kind: apitest.TextType, Body: "\n" + good + "\r\n"},
+			false,
+			verdict.Valid,
+		},
+		{
+			"disclose",
+			apitest.Request{Path: apitest.VerifyPath + "?disclose=true", Kind: apitest.TextType, Body: good},
+			true,
+			verdict.Valid,
+		},
+		{
+			"do not disclose",
+			apitest.Request{
+				Path: apitest.VerifyPath + "?disclose=false&acceptStale=true",
+				Kind: apitest.TextType,
+				Body: good,
+			},
+			false,
+			verdict.Valid,
+		},
+		{
+			"before it was issued",
+			apitest.Request{
+				Path: apitest.VerifyPath + "?validAt=" + yesterday.String(),
+				Kind: apitest.TextType,
+				Body: good,
+			},
+			false,
+			verdict.Invalid,
+		},
+		{
+			"JSON",
+			apitest.Request{
+				Path: apitest.VerifyPath,
+				Kind: route.JSONType,
+				Body: apitest.VerifyBody(t, verdict.Request{Credential: good}),
+			},
+			false,
+			verdict.Valid,
+		},
+		{
+			"JSON, disclose",
+			apitest.Request{
+				Path: apitest.VerifyPath,
+				Kind: route.JSONType,
+				Body: apitest.VerifyBody(t, verdict.Request{Credential: good, Disclose: true}),
+			},
+			true,
+			verdict.Valid,
+		},
+		{
+			"JSON, before it was issued",
+			apitest.Request{
+				Path: apitest.VerifyPath,
+				Kind: route.JSONType,
+				Body: apitest.VerifyBody(t, verdict.Request{Credential: good, ValidAt: yesterday}),
+			},
+			false,
+			verdict.Invalid,
+		},
+		{
+			"a blank more",
+			apitest.Request{Path: apitest.VerifyPath, Kind: apitest.TextType, Body: good + " "},
+			false,
+			verdict.Valid,
+		},
+		{
+			"another media type",
+			apitest.Request{Path: apitest.VerifyPath, Kind: "application/octet-stream", Body: good},
+			false,
+			verdict.Valid,
+		},
+		{
+			"a sharing interface's answer",
+			apitest.Request{Path: apitest.VerifyPath, Kind: route.JSONType, Body: shared},
+			false,
+			verdict.Valid,
+		},
+		{
+			"a sharing interface's answer, disclose",
+			apitest.Request{Path: apitest.VerifyPath + "?disclose=true", Kind: route.JSONType, Body: shared},
+			true,
+			verdict.Valid,
+		},
 	} {
 		c.in.Method = http.MethodPost
 		var v verdict.Verdict
@@ -72,13 +158,23 @@ func TestBatches(t *testing.T) {
 	good, handle := apitest.Issue(t, w.Own)
 	push := func(number uint64) apitest.Request {
 		raw := w.Own.Batch(number, apitest.Revoked(handle)...)
-		return apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OwnToken, Body: string(raw)}
+		return apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.BatchesPath,
+			Kind:   api.BatchType,
+			Token:  w.OwnToken,
+			Body:   string(raw),
+		}
 	}
 	n := apitest.WantProblem(t, f.Send(push(1<<40)).Result(), http.StatusConflict, "wrong-number").Expected
 	first := push(n)
 	var receipt, again api.Receipt
 	apitest.Read(t, f.Send(first), &receipt)
-	if receipt.Province != sample.Code || receipt.Authority != w.Own.Code || receipt.Number != n || receipt.Index == 0 || receipt.Recorded.IsZero() {
+	if receipt.Province != sample.Code ||
+		receipt.Authority != w.Own.Code ||
+		receipt.Number != n ||
+		receipt.Index == 0 ||
+		receipt.Recorded.IsZero() {
 		t.Errorf("receipt %+v, want one of batch %d of %s", receipt, n, w.Own.Code)
 	}
 	before := w.Held()
@@ -100,14 +196,31 @@ func TestBatches(t *testing.T) {
 		t.Errorf("the registry holds %+v, want what it held: %+v", after, before)
 	}
 	var v verdict.Verdict
-	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.VerifyPath, Kind: apitest.TextType, Body: good}), &v)
+	apitest.Read(t, f.Send(apitest.Request{
+		Method: http.MethodPost,
+		Path:   apitest.VerifyPath,
+		Kind:   apitest.TextType,
+		Body:   good,
+	}), &v)
 	if v.Result != verdict.Invalid || !v.Has(verdict.CredentialRevoked) {
 		t.Errorf("a revoked credential is %s %v, want invalid", v.Result, v.Reasons)
 	}
 	// A batch under another authority's name, signed with the sender's own listed key.
-	forged := statuslog.Batch{Province: sample.Code, Authority: w.Operated.Code, Number: n, Time: trust.TimeOf(time.Now()), Events: apitest.Revoked(handle)}
+	forged := statuslog.Batch{
+		Province:  sample.Code,
+		Authority: w.Operated.Code,
+		Number:    n,
+		Time:      trust.TimeOf(time.Now()),
+		Events:    apitest.Revoked(handle),
+	}
 	raw := apitest.Must[[]byte](t)(forged.Sign(w.Own.StatusKey))
-	in := apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: api.BatchType, Token: w.OperatedToken, Body: string(raw)}
+	in := apitest.Request{
+		Method: http.MethodPost,
+		Path:   apitest.BatchesPath,
+		Kind:   api.BatchType,
+		Token:  w.OperatedToken,
+		Body:   string(raw),
+	}
 	apitest.WantProblem(t, f.Send(in).Result(), http.StatusForbidden, "unknown-key")
 }
 
@@ -119,9 +232,18 @@ func TestEvents(t *testing.T) {
 	hexHandle := fmt.Sprintf("%x", handle)
 	push := func(event api.Event) api.Receipt {
 		t.Helper()
-		body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{Authority: w.Operated.Code, Events: []api.Event{event}}))
+		body := apitest.Must[[]byte](t)(strictjson.Marshal(api.Events{
+			Authority: w.Operated.Code,
+			Events:    []api.Event{event},
+		}))
 		var receipt api.Receipt
-		apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: apitest.BatchesPath, Kind: route.JSONType, Token: w.OperatedToken, Body: string(body)}), &receipt)
+		apitest.Read(t, f.Send(apitest.Request{
+			Method: http.MethodPost,
+			Path:   apitest.BatchesPath,
+			Kind:   route.JSONType,
+			Token:  w.OperatedToken,
+			Body:   string(body),
+		}), &receipt)
 		return receipt
 	}
 	status := func() api.CredentialStatus {
@@ -145,7 +267,11 @@ func TestEvents(t *testing.T) {
 		t.Fatalf("status = %+v, want one entry", s)
 	}
 	got := s.Statuses[0]
-	if got.Authority != w.Operated.Code || got.Status != statuslog.StatusRevoked || got.StatusZH != "吊销" || !got.Operator || got.Position.Position != third.Position {
+	if got.Authority != w.Operated.Code ||
+		got.Status != statuslog.StatusRevoked ||
+		got.StatusZH != "吊销" ||
+		!got.Operator ||
+		got.Position.Position != third.Position {
 		t.Errorf("status = %+v, want 吊销 by the operator at position %d", got, third.Position)
 	}
 }
@@ -167,13 +293,20 @@ func TestLists(t *testing.T) {
 		t.Errorf("the first national list = %d, want what is in force", got.Code)
 	}
 	notModified := f.Send(apitest.Request{Path: "/v1/national-list", Header: http.Header{"If-None-Match": {tag}}})
-	if notModified.Code != http.StatusNotModified || notModified.Body.Len() > 0 || notModified.Header().Get("ETag") != tag {
+	if notModified.Code != http.StatusNotModified ||
+		notModified.Body.Len() > 0 ||
+		notModified.Header().Get("ETag") != tag {
 		t.Errorf("If-None-Match = %d with %d bytes, want 304 without", notModified.Code, notModified.Body.Len())
 	}
 
 	next := w.NextNational()
 	var accepted api.ListAccepted
-	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/national-list", Kind: route.JSONType, Body: string(next)}), &accepted)
+	apitest.Read(t, f.Send(apitest.Request{
+		Method: http.MethodPost,
+		Path:   "/v1/national-list",
+		Kind:   route.JSONType,
+		Body:   string(next),
+	}), &accepted)
 	if accepted.Number != number+1 || accepted.Index == 0 || accepted.Digest.String() != w.Held().National {
 		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
 	}
@@ -187,7 +320,12 @@ func TestLists(t *testing.T) {
 	}
 
 	raw := w.TrustList(list+1, currentList(w).Digest, nil)
-	apitest.Read(t, f.Send(apitest.Request{Method: http.MethodPost, Path: "/v1/trust-lists", Kind: route.JSONType, Body: string(raw)}), &accepted)
+	apitest.Read(t, f.Send(apitest.Request{
+		Method: http.MethodPost,
+		Path:   "/v1/trust-lists",
+		Kind:   route.JSONType,
+		Body:   string(raw),
+	}), &accepted)
 	if accepted.Number != list+1 || accepted.Index == 0 || accepted.Digest.String() != w.Held().List {
 		t.Errorf("accepted %+v, want the next number and the digest in force", accepted)
 	}
@@ -203,7 +341,11 @@ func TestLists(t *testing.T) {
 	var provinces []api.ProvinceState
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/trust-lists"}), &provinces)
 	at := slices.IndexFunc(provinces, func(p api.ProvinceState) bool { return p.Province == sample.Code })
-	if at < 0 || provinces[at].List != list+1 || provinces[at].Anchors != 3 || len(provinces[at].Refused) != 0 || provinces[at].Freshness != "fresh" {
+	if at < 0 ||
+		provinces[at].List != list+1 ||
+		provinces[at].Anchors != 3 ||
+		len(provinces[at].Refused) != 0 ||
+		provinces[at].Freshness != "fresh" {
 		t.Errorf("provinces %+v, want 310000 with the new list and three anchors", provinces)
 	}
 }
@@ -214,16 +356,27 @@ func TestShow(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := w.FrontWith(t, func(c *apitest.Config) {
-		c.Operate.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("hutong_x 1\n")) })
+		c.Operate.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = w.Write([]byte("hutong_x 1\n"))
+		})
 	})
 	var n api.NodeState
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/node"}), &n)
-	if n.Node != "sample" || n.Province != sample.Code || n.Leader != "sample" || !n.Leading || n.Applied == 0 || n.National == nil || len(n.Provinces) != 1 {
+	if n.Node != "sample" ||
+		n.Province != sample.Code ||
+		n.Leader != "sample" ||
+		!n.Leading ||
+		n.Applied == 0 ||
+		n.National == nil ||
+		len(n.Provinces) != 1 {
 		t.Errorf("node %+v, want the leader of 310000 with a national list and one province", n)
 	}
 	var heads []api.HeadState
 	apitest.Read(t, f.Send(apitest.Request{Path: "/v1/heads"}), &heads)
-	if len(heads) != 1 || heads[0].Province != sample.Code || heads[0].Freshness != "fresh" || !strings.Contains(string(heads[0].Envelope), `"payload"`) {
+	if len(heads) != 1 ||
+		heads[0].Province != sample.Code ||
+		heads[0].Freshness != "fresh" ||
+		!strings.Contains(string(heads[0].Envelope), `"payload"`) {
 		t.Errorf("heads %+v, want the own one with its envelope", heads)
 	}
 	for path, want := range map[string]string{"/livez": "ok\n", "/readyz": "ready\n", "/metrics": "hutong_x 1\n"} {

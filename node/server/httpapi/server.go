@@ -21,7 +21,12 @@ import (
 	"github.com/hutong-project/hutong/node/server/route"
 )
 
-var errRateLimited = route.NewProblem(http.StatusTooManyRequests, "too-many-requests", "Too many requests from this address", "")
+var errRateLimited = route.NewProblem(
+	http.StatusTooManyRequests,
+	"too-many-requests",
+	"Too many requests from this address",
+	"",
+)
 
 // Config holds the settings and dependencies of a Server.
 type Config struct {
@@ -94,10 +99,17 @@ func New(cfg Config) *Server {
 			s.mux.Handle(rt.Pattern, s.guard.Handler(rt))
 		}
 	}
-	s.mux.Handle("/", s.guard.Handler(route.Route{Pattern: "/", Policy: route.Anyone, Audit: route.AuditNone, ForeignURLQuery: true, Handle: s.noRoute}))
+	s.mux.Handle("/", s.guard.Handler(route.Route{
+		Pattern:         "/",
+		Policy:          route.Anyone,
+		Audit:           route.AuditNone,
+		ForeignURLQuery: true,
+		Handle:          s.noRoute,
+	}))
 	if s.console = cfg.Console; s.console != nil {
 		s.mux.Handle("GET "+consolePath, s.console)
-		s.mux.HandleFunc("GET "+strings.TrimSuffix(consolePath, "/"), toConsole) // the mux's own redirect is not relative
+		// the mux's own redirect is not relative
+		s.mux.HandleFunc("GET "+strings.TrimSuffix(consolePath, "/"), toConsole)
 	}
 	s.http = &http.Server{
 		Handler:           s,

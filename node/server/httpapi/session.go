@@ -16,8 +16,18 @@ import (
 )
 
 var (
-	errInsecure    = route.NewProblem(http.StatusForbidden, "insecure", "Signing in requires HTTPS", "the node needs https.pem in its directory, or api.trustedProxies behind a front end")
-	errCrossOrigin = route.NewProblem(http.StatusForbidden, "cross-origin", "Pages of other origins cannot use a session", "")
+	errInsecure = route.NewProblem(
+		http.StatusForbidden,
+		"insecure",
+		"Signing in requires HTTPS",
+		"the node needs https.pem in its directory, or api.trustedProxies behind a front end",
+	)
+	errCrossOrigin = route.NewProblem(
+		http.StatusForbidden,
+		"cross-origin",
+		"Pages of other origins cannot use a session",
+		"",
+	)
 )
 
 // A sessionHandler keeps sessions in cookies.
@@ -56,7 +66,13 @@ func ownPages(c *route.Call) error {
 // cookie returns a cookie that lasts until the browser closes; an empty value deletes it. The name includes the province because all
 // ports of a host share their cookies. Some browsers refuse Secure cookies from http://localhost.
 func (h *sessionHandler) cookie(r *http.Request, kind, value string) *http.Cookie {
-	c := &http.Cookie{Name: "hutong-" + kind + "-" + string(h.province), Value: value, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode}
+	c := &http.Cookie{
+		Name:     "hutong-" + kind + "-" + string(h.province),
+		Value:    value,
+		Path:     "/",
+		HttpOnly: true,
+		SameSite: http.SameSiteStrictMode,
+	}
 	if access.HTTPS(r) {
 		c.Name = "__Host-" + c.Name
 		c.Secure = true
@@ -147,7 +163,11 @@ func (h *sessionHandler) store(c *route.Call, s session.Session) error {
 }
 
 func (h *sessionHandler) describe(c *route.Call, s session.Session) error {
-	state := api.SessionState{Secure: access.SecureContext(c.R), OIDC: h.oidc != nil, Certificate: clientCertificate(c.R) != nil}
+	state := api.SessionState{
+		Secure:      access.SecureContext(c.R),
+		OIDC:        h.oidc != nil,
+		Certificate: clientCertificate(c.R) != nil,
+	}
 	if p := s.Principal; s.Ticket != "" {
 		state.User = &api.SessionUser{
 			ID:          s.User,

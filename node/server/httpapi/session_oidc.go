@@ -18,7 +18,10 @@ func (h *sessionHandler) inTurn(handle func(*route.Call) error) func(*route.Call
 		ctx, cancel := context.WithTimeout(c.R.Context(), route.MaxWaiting)
 		defer cancel()
 		if err := h.provider.Acquire(ctx, limit.Address(c.R.RemoteAddr)); err != nil {
-			return reportOIDC(c, openid.Busy.Wrap(fmt.Errorf("waiting for a connection to the identity provider: %w", err)))
+			return reportOIDC(
+				c,
+				openid.Busy.Wrap(fmt.Errorf("waiting for a connection to the identity provider: %w", err)),
+			)
 		}
 		defer h.provider.Release()
 		return handle(c)
@@ -65,7 +68,8 @@ func reportOIDC(c *route.Call, err error) error {
 		return seeOther(c, page+"done")
 	}
 	cause := string(openid.CauseOf(err))
-	c.Log.Warn("signing in with OpenID Connect", "cause", cause, "error", err) // the log's limiter tells causes apart, but not errors
+	// the log's limiter tells causes apart, but not errors
+	c.Log.Warn("signing in with OpenID Connect", "cause", cause, "error", err)
 	c.Audit.SetRefused(true)
 	return seeOther(c, page+cause)
 }

@@ -20,7 +20,10 @@ func TestOneCauseDoesNotHideAnotherInTheLog(t *testing.T) {
 	logger := slog.New(loglimit.New(slog.NewTextHandler(&log, nil)))
 	for _, cause := range []openid.Cause{openid.NoGroups, openid.Algorithm, openid.NoGroups} {
 		w := httptest.NewRecorder()
-		_ = reportOIDC(&route.Call{W: w, R: httptest.NewRequest("GET", "/v1/session/oidc/callback", nil), Log: logger}, cause.Wrap(errors.New("details")))
+		_ = reportOIDC(
+			&route.Call{W: w, R: httptest.NewRequest("GET", "/v1/session/oidc/callback", nil), Log: logger},
+			cause.Wrap(errors.New("details")),
+		)
 		got := w.Header().Get("Location")
 		if !strings.HasSuffix(got, "#"+string(cause)) || strings.Count(log.String(), "cause="+string(cause)) != 1 {
 			t.Errorf("%s leads to %s and the log %q, want its own page and one line", cause, got, &log)

@@ -42,7 +42,12 @@ func TestSignInNeedsASecureContext(t *testing.T) {
 		{"https://node.example", "X-Forwarded-Proto", "https, http", recorderProxy, 403},
 		{"https://node.example", "Origin", "https://evil.example", nil, 403},
 	} {
-		got := sessionFront(t, w, c.proxies).Send(apitest.Request{Method: "POST", Path: c.base + "/v1/session", Token: w.OwnToken, Header: http.Header{c.header: {c.value}}})
+		got := sessionFront(t, w, c.proxies).Send(apitest.Request{
+			Method: "POST",
+			Path:   c.base + "/v1/session",
+			Token:  w.OwnToken,
+			Header: http.Header{c.header: {c.value}},
+		})
 		if cookies := got.Result().Cookies(); got.Code != c.want || (len(cookies) > 0) != (c.want == 200) {
 			t.Errorf("%+v: status %d with %d cookies", c, got.Code, len(cookies))
 		}
@@ -58,7 +63,11 @@ func TestSessionCookie(t *testing.T) {
 	apitest.Read(t, got, &state)
 	cookie := got.Result().Cookies()[0]
 	id := state.User.ID
-	if !strings.HasPrefix(cookie.Name, "__Host-") || !cookie.Secure || !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode || cookie.MaxAge != 0 {
+	if !strings.HasPrefix(cookie.Name, "__Host-") ||
+		!cookie.Secure ||
+		!cookie.HttpOnly ||
+		cookie.SameSite != http.SameSiteStrictMode ||
+		cookie.MaxAge != 0 {
 		t.Errorf("cookie = %v, want __Host-, Secure, HttpOnly, SameSite=Strict and no lifetime", cookie)
 	}
 	shown := got.Body.String() + f.Log.String()
@@ -82,7 +91,11 @@ func TestSessionCookie(t *testing.T) {
 		{"sign-out", "POST", "session/end", id, "", 200},
 		{"after sign-out", "POST", "status-previews", id, "", 401},
 	} {
-		header := http.Header{"Cookie": {cookie.Name + "=" + cookie.Value}, api.SessionHeader: {c.user}, "Sec-Fetch-Site": {c.site}}
+		header := http.Header{
+			"Cookie":          {cookie.Name + "=" + cookie.Value},
+			api.SessionHeader: {c.user},
+			"Sec-Fetch-Site":  {c.site},
+		}
 		got := f.Send(apitest.Request{Method: c.method, Path: base + c.path, Kind: route.JSONType, Header: header})
 		if got.Code != c.want {
 			t.Errorf("%s: status %d %s, want %d", c.name, got.Code, got.Body, c.want)
@@ -98,7 +111,14 @@ func TestLimitsCountTheClientBehindAProxy(t *testing.T) {
 	for _, c := range []struct {
 		client string
 		want   int
-	}{{"10.0.0.1", 200}, {"10.0.0.1", 429}, {"10.0.0.9, 10.0.0.1", 429}, {"10.0.0.2", 200}, {"10.0.0.3, 203.0.113.1", 403}, {"unknown", 403}} {
+	}{
+		{"10.0.0.1", 200},
+		{"10.0.0.1", 429},
+		{"10.0.0.9, 10.0.0.1", 429},
+		{"10.0.0.2", 200},
+		{"10.0.0.3, 203.0.113.1", 403},
+		{"unknown", 403},
+	} {
 		got := f.Send(apitest.Request{Path: "/livez", Header: http.Header{"X-Forwarded-For": {c.client}}})
 		if got.Code != c.want {
 			t.Errorf("X-Forwarded-For %s: status %d, want %d", c.client, got.Code, c.want)

@@ -37,8 +37,12 @@ func withUploadServer(t *testing.T, test func(*testing.T, *uploadServer)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &uploadServer{listener: trusttest.Must(memnet.New().Listen("127.0.0.1:0"))}
 		s.Front = w.FrontWith(t, func(c *apitest.Config) {
-			h := sharing.New(sharing.Config{Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true }})
-			c.More = func(f *apitest.Front) []route.Route { return append(sharing.Routes(h, f.Verifying), largeResponse(f)) }
+			h := sharing.New(sharing.Config{
+				Authenticate: func(string) (sharing.Client, bool) { return sharing.Client{}, true },
+			})
+			c.More = func(f *apitest.Front) []route.Route {
+				return append(sharing.Routes(h, f.Verifying), largeResponse(f))
+			}
 		})
 		ended := make(chan error)
 		go func() { ended <- s.Serve(s.listener) }()
@@ -145,7 +149,11 @@ func TestSlowUploadGetsItsVerdict(t *testing.T) {
 func TestSlowUploadToSharingGetsItsVerdict(t *testing.T) {
 	withUploadServer(t, func(t *testing.T, s *uploadServer) {
 		body := `{"head":{"accessToken":"T"},"data":{"certificate":"UEsDBAAA` + strings.Repeat("AAAA", 1<<20) + `"}}`
-		resp := trusttest.Must(s.line(1, 1000).Post("http://node/license/national/verifyfile", route.JSONType, strings.NewReader(body)))
+		resp := trusttest.Must(s.line(1, 1000).Post(
+			"http://node/license/national/verifyfile",
+			route.JSONType,
+			strings.NewReader(body),
+		))
 		defer resp.Body.Close()
 		got := string(trusttest.Must(io.ReadAll(resp.Body)))
 		if !strings.Contains(got, "[not-read ") || strings.Contains(got, string(verdict.TooCostly)) {

@@ -97,7 +97,11 @@ func (m *Manager) openTables() *sm2sig.Tables {
 	m.tested = true
 	tables, err := m.open(budget)
 	if err != nil {
-		m.log.Error("known keys are verified without tables, several times slower: the self-test failed, so test the machine's memory and processor", "error", err)
+		m.log.Error(
+			"known keys are verified without tables, several times slower: the self-test failed, so test the machine's memory and processor",
+			"error",
+			err,
+		)
 		return nil
 	}
 	m.mu.Lock()
@@ -180,13 +184,27 @@ func (m *Manager) Stats() sm2sig.TablesStats {
 // Register registers the Manager's metrics; docs/reference/metrics.md lists them.
 func (m *Manager) Register(r prometheus.Registerer) error {
 	gauge := func(name, help string, value func(sm2sig.TablesStats) float64) error {
-		return r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 { return value(m.Stats()) }))
+		return r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
+			return value(m.Stats())
+		}))
 	}
 	return errors.Join(
-		gauge("hutong_known_keys", "Keys of anchors, heads and status signers that are in memory, and so eligible for a table.", func(s sm2sig.TablesStats) float64 { return float64(s.Known) }),
-		gauge("hutong_known_key_tables", "Keys that have a table.", func(s sm2sig.TablesStats) float64 { return float64(s.Tables) }),
-		gauge("hutong_known_key_table_bytes", "Bytes of the tables.", func(s sm2sig.TablesStats) float64 { return float64(s.Bytes) }),
-		gauge("hutong_known_key_table_budget_bytes", "Memory limit of the tables in bytes.", func(s sm2sig.TablesStats) float64 { return float64(s.Budget) }),
+		gauge(
+			"hutong_known_keys",
+			"Keys of anchors, heads and status signers that are in memory, and so eligible for a table.",
+			func(s sm2sig.TablesStats) float64 { return float64(s.Known) },
+		),
+		gauge("hutong_known_key_tables", "Keys that have a table.", func(s sm2sig.TablesStats) float64 {
+			return float64(s.Tables)
+		}),
+		gauge("hutong_known_key_table_bytes", "Bytes of the tables.", func(s sm2sig.TablesStats) float64 {
+			return float64(s.Bytes)
+		}),
+		gauge(
+			"hutong_known_key_table_budget_bytes",
+			"Memory limit of the tables in bytes.",
+			func(s sm2sig.TablesStats) float64 { return float64(s.Budget) },
+		),
 		r.Register(prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "hutong_known_key_misses_total",
 			Help: "Verifications under known keys without a table.",

@@ -74,11 +74,22 @@ func view(lists map[trust.Province]*list.Indexed) *registry.View {
 
 // held is a stored list with an anchor for each key.
 func held(code trust.Province, keys ...*sm2sig.PrivateKey) *list.Indexed {
-	l := list.List{Version: list.FormatVersion, Province: code, Epoch: 1, Number: 1, Issued: now, NextUpdate: now + 1000}
+	l := list.List{
+		Version:    list.FormatVersion,
+		Province:   code,
+		Epoch:      1,
+		Number:     1,
+		Issued:     now,
+		NextUpdate: now + 1000,
+	}
 	var roots []*certs.Certificate // each anchor is a single signer
 	for i, key := range keys {
 		name := fmt.Sprintf("a%d", i)
-		der := must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: name, NotBefore: now, NotAfter: now + 1000}, key))
+		der := must(certs.SelfSigned(rand.Reader, certs.Template{
+			CommonName: name,
+			NotBefore:  now,
+			NotAfter:   now + 1000,
+		}, key))
 		roots = append(roots, must(certs.Parse(der)))
 		l.Anchors = append(l.Anchors, list.Anchor{
 			ID:             name,
@@ -130,7 +141,13 @@ func TestManagerFollowsTheLists(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			got := k.Stats()
-			want := sm2sig.TablesStats{Known: known, Tables: tables, Bytes: int64(tables) * sm2sig.TableSize, Budget: 3 * sm2sig.TableSize, Missed: got.Missed}
+			want := sm2sig.TablesStats{
+				Known:  known,
+				Tables: tables,
+				Bytes:  int64(tables) * sm2sig.TableSize,
+				Budget: 3 * sm2sig.TableSize,
+				Missed: got.Missed,
+			}
 			if got != want {
 				t.Errorf("%s: Stats = %+v, want %+v", what, got, want)
 			}

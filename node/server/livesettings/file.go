@@ -43,7 +43,12 @@ func Open(cfg *config.Config, clock func() time.Time, log *slog.Logger) (s *Stor
 	if clock == nil {
 		clock = time.Now
 	}
-	s = &Store{Tokens: access.NewTokens(clock), base: cfg, clock: clock, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
+	s = &Store{
+		Tokens: access.NewTokens(clock),
+		base:   cfg,
+		clock:  clock,
+		log:    cmp.Or(log, slog.New(slog.DiscardHandler)),
+	}
 	s.current.Store(&Snapshot{Document: new(settings.Signed), Replaced: make(chan struct{})})
 	first := *s.Current()
 	if cfg.SettingsKey != "" {
@@ -84,7 +89,8 @@ func (s *Store) read(first *Snapshot) error {
 	first.Removals = state.MergeRemovals(Stored(own.Removals), nil)
 	s.created = s.now()
 	s.unsaved = true
-	if d, err := s.verify(own.Envelope); err == nil { // otherwise there is no copy, or the settings key has been replaced
+	// otherwise there is no copy, or the settings key has been replaced
+	if d, err := s.verify(own.Envelope); err == nil {
 		first.Document = d
 		s.created = own.Created
 		s.kept = true
@@ -115,7 +121,8 @@ func readCopy(path string) (f file, _ error) {
 	case err != nil:
 		return f, fmt.Errorf("reading the copy of the province settings: %w; run this as the node's user", err)
 	case strictjson.Unmarshal(raw, &f) != nil:
-		return f, fmt.Errorf("%s is damaged; delete it, and the other nodes will supply the province settings again", path)
+		return f, fmt.Errorf("%s is damaged; delete it, and the other nodes will supply the province settings again",
+			path)
 	}
 	return f, nil
 }

@@ -87,7 +87,10 @@ func (s *Store) now() trust.Time { return trust.TimeOf(s.clock()) }
 // verify is settings.Verify. It recognises the document in force without the cost of a signature.
 func (s *Store) verify(raw []byte) (*settings.Signed, error) {
 	if s.pin.Key == nil {
-		return nil, trust.Refuse(trust.UnknownKey, "node.yaml has no settingsKey; install a bundle of `hutong province pack`")
+		return nil, trust.Refuse(
+			trust.UnknownKey,
+			"node.yaml has no settingsKey; install a bundle of `hutong province pack`",
+		)
 	}
 	if d := s.Current().Document; d.Number > 0 && bytes.Equal(raw, d.Raw) {
 		return d, nil
@@ -112,7 +115,11 @@ func (s *Store) configure(d *settings.Signed) (*config.Config, error) {
 		err = cfg.Apply(shared)
 	}
 	if err != nil {
-		return nil, trust.Refuse(trust.Malformed, "province settings %d: %v; correct settings.yaml and run `hutong province publish`", d.Number, err)
+		return nil, trust.Refuse(
+			trust.Malformed,
+			"province settings %d: %v; correct settings.yaml and run `hutong province publish`",
+			d.Number, err,
+		)
 	}
 	return &cfg, nil
 }
@@ -133,9 +140,17 @@ func (s *Store) Accept(raw []byte) (*settings.Signed, error) {
 	case d.Digest == held.Digest:
 		return nil, s.save()
 	case d.Number < held.Number:
-		return nil, trust.Refuse(trust.Rollback, "province settings %d are older than %d, which are in force; run `hutong province publish`", d.Number, held.Number)
+		return nil, trust.Refuse(
+			trust.Rollback,
+			"province settings %d are older than %d, which are in force; run `hutong province publish`",
+			d.Number, held.Number,
+		)
 	case d.Number == held.Number:
-		return nil, trust.Refuse(trust.Equivocation, "another document with number %d is in force; run `hutong province publish`", d.Number)
+		return nil, trust.Refuse(
+			trust.Equivocation,
+			"another document with number %d is in force; run `hutong province publish`",
+			d.Number,
+		)
 	}
 	return d, s.merge(d, nil)
 }
@@ -160,14 +175,21 @@ func (s *Store) Remove(nameOrDigest, by string) ([]state.Removal, error) {
 	for _, p := range s.Current().Document.Access {
 		if p.Name == nameOrDigest || p.Digest == nameOrDigest {
 			matching[p.Entry()] = true
-			removals = append(removals, state.Removal{Entry: p.Entry(), Name: shorten(p.Name), By: shorten(by), At: s.now()})
+			removals = append(removals, state.Removal{
+				Entry: p.Entry(),
+				Name:  shorten(p.Name),
+				By:    shorten(by),
+				At:    s.now(),
+			})
 		}
 	}
 	if removals == nil {
 		return nil, ErrNoEntry
 	}
 	err := s.merge(nil, removals)
-	return slices.DeleteFunc(slices.Clone(s.Current().Removals), func(r state.Removal) bool { return !matching[r.Entry] }), err
+	return slices.DeleteFunc(slices.Clone(s.Current().Removals), func(r state.Removal) bool {
+		return !matching[r.Entry]
+	}), err
 }
 
 func shorten(text string) string {
@@ -186,7 +208,8 @@ func (s *Store) merge(d *settings.Signed, removals []state.Removal) error {
 	if next.Document != old.Document || !slices.Equal(next.Removals, old.Removals) {
 		s.apply(&next)
 		s.unsaved = true
-		s.log.Info("province settings are in force", "number", next.Stamp.Number, "removals", len(next.Removals), "restartFor", next.Stamp.Restart)
+		s.log.Info("province settings are in force",
+			"number", next.Stamp.Number, "removals", len(next.Removals), "restartFor", next.Stamp.Restart)
 	}
 	return s.save()
 }

@@ -18,7 +18,12 @@ const now trust.Time = 1_800_000_000
 func TestTickets(t *testing.T) {
 	var all tickets
 	secret := all.Issue(now, func() error { return nil })
-	got := [...]bool{all.Redeem("", now), all.Redeem(secret, now.Add(ticketLifetime)), all.Redeem(secret, now), all.Redeem(secret, now)}
+	got := [...]bool{
+		all.Redeem("", now),
+		all.Redeem(secret, now.Add(ticketLifetime)),
+		all.Redeem(secret, now),
+		all.Redeem(secret, now),
+	}
 	if want := [...]bool{false, false, true, false}; got != want {
 		t.Errorf("Redeem of empty, expired, valid, used = %v, want %v", got, want)
 	}

@@ -79,7 +79,11 @@ func (w *doubtWatch) count(ctx context.Context) error {
 		if p.List == nil {
 			continue
 		}
-		next := doubtCount{last.subjects, doubtCause{p.List.Digest, p.Entry.Epoch, p.Truncated, len(p.NotCounting)}, p.Log.Root}
+		next := doubtCount{
+			last.subjects,
+			doubtCause{p.List.Digest, p.Entry.Epoch, p.Truncated, len(p.NotCounting)},
+			p.Log.Root,
+		}
 		if next.cause != last.cause || (last.subjects > 0 && next.log != last.log) {
 			if next.subjects, err = state.CountDoubts(db, p, ctx.Err); err != nil {
 				return err
@@ -88,8 +92,15 @@ func (w *doubtWatch) count(ctx context.Context) error {
 		w.counts[code] = next
 		w.gauge.WithLabelValues(string(code)).Set(float64(next.subjects))
 		if next.subjects > 0 && p.Entry.Status == national.Admitted { // otherwise no new statement would arrive
-			texts = append(texts, fmt.Sprintf("the status of %d credentials or certificates of %s is in doubt: a trust list or a new epoch "+
-				"took back events against them. Their authorities must state it again (`hutong issuer show --doubts`)", next.subjects, code))
+			texts = append(
+				texts,
+				fmt.Sprintf(
+					"the status of %d credentials or certificates of %s is in doubt: a trust list or a new epoch "+
+						"took back events against them. Their authorities must state it again (`hutong issuer show --doubts`)",
+					next.subjects,
+					code,
+				),
+			)
 		}
 	}
 	w.texts.Store(&texts)

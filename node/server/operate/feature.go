@@ -27,7 +27,9 @@ func (h *Handler) Feature(cfg Config) feature.Feature {
 			if r := host.Registry; r != nil {
 				cfg.Members = membership{r.Cluster(), cfg.Records}
 				cfg.Health = r
-				cfg.Holidays = func(now trust.Time) []expiry.Deadline { return host.Settings.Config().HolidayDeadlines(now) }
+				cfg.Holidays = func(now trust.Time) []expiry.Deadline {
+					return host.Settings.Config().HolidayDeadlines(now)
+				}
 			}
 			return host.Metrics.Register(expiry.Collector(cfg.Deadlines))
 		},
@@ -98,7 +100,8 @@ func (m membership) Remove(ctx context.Context, id string, force, loseRecords bo
 		return m.Cluster.Remove(ctx, id, force)
 	}
 	return m.records.HandOver(ctx, id, loseRecords, func() error {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), route.ProposeTimeout) // the handover may have used up the time
+		// the handover may have used up the time
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), route.ProposeTimeout)
 		defer cancel()
 		return m.Cluster.Remove(ctx, id, force)
 	})

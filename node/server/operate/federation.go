@@ -18,9 +18,11 @@ type ProvinceSync struct {
 	LastError string         `json:"lastError,omitzero"`
 	CatchUp   *api.CatchUp   `json:"catchUp,omitzero"`
 
-	LastErrorAt             trust.Time        `json:"lastErrorAt,omitzero"`
-	HeadLag, LogLag         uint64            `json:"-"` // behind the highest validly signed head seen, in heads and leaves
-	Refusals                map[string]uint64 `json:"-"` // since the node started, by reason
+	LastErrorAt trust.Time `json:"lastErrorAt,omitzero"`
+	// behind the highest validly signed head seen, in heads and leaves
+	HeadLag, LogLag uint64 `json:"-"`
+	// since the node started, by reason
+	Refusals                map[string]uint64 `json:"-"`
 	LastPush, LastPushError string            `json:"-"`
 	Peers                   []api.PeerState   `json:"-"`
 }
@@ -51,7 +53,13 @@ func (h *Handler) federation(c *route.Call) error {
 	return c.WriteJSON(state)
 }
 
-func (h *Handler) federationProvince(v *registry.View, p *registry.Province, sync ProvinceSync, now trust.Time, operator bool) api.FederationProvince {
+func (h *Handler) federationProvince(
+	v *registry.View,
+	p *registry.Province,
+	sync ProvinceSync,
+	now trust.Time,
+	operator bool,
+) api.FederationProvince {
 	known := provinceState(v, p, now)
 	f := api.FederationProvince{
 		Province:      p.Code,

@@ -35,7 +35,12 @@ type backupWriter struct {
 }
 
 // openJournal reads the journal at path. A missing or damaged file counts as no backup.
-func openJournal(path string, write func(io.Writer) (backup.Label, error), now func() trust.Time, log *slog.Logger) *backupWriter {
+func openJournal(
+	path string,
+	write func(io.Writer) (backup.Label, error),
+	now func() trust.Time,
+	log *slog.Logger,
+) *backupWriter {
 	j := &backupWriter{path: path, write: write, now: now, log: log}
 	if data, err := os.ReadFile(path); err != nil || json.Unmarshal(data, &j.state) != nil {
 		j.state = BackupState{}

@@ -81,7 +81,8 @@ func (h *Handler) giveUp(c *route.Call) error {
 	if err := h.cfg.Members.GiveUp(ctx, in.Province); err != nil {
 		return err
 	}
-	c.Log.Warn("an operator gave up the published changes that only one other province may have", "province", in.Province)
+	c.Log.Warn("an operator gave up the published changes that only one other province may have",
+		"province", in.Province)
 	return c.WriteJSON(api.Done{Done: true})
 }
 

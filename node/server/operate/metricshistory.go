@@ -20,12 +20,15 @@ const keptSamples = int(24 * time.Hour / sampleStep)
 
 // A Sample summarizes one interval.
 type Sample struct {
-	From          trust.Time `json:"from"`
-	Seconds       int64      `json:"seconds"` // length of the interval; at least 1
-	Verdicts      uint64     `json:"verdicts"`
-	VerdictMicros int64      `json:"verdictMicros,omitzero"` // upper bound of the histogram bucket with the 99th percentile
-	PublishMicros int64      `json:"publishMicros,omitzero"` // the same for the time until another province confirmed a change
-	DiskFree      uint64     `json:"diskFreeBytes"`          // at the end of the interval
+	From     trust.Time `json:"from"`
+	Seconds  int64      `json:"seconds"` // length of the interval; at least 1
+	Verdicts uint64     `json:"verdicts"`
+	// upper bound of the histogram bucket with the 99th percentile
+	VerdictMicros int64 `json:"verdictMicros,omitzero"`
+	// the same for the time until another province confirmed a change
+	PublishMicros int64 `json:"publishMicros,omitzero"`
+	// at the end of the interval
+	DiskFree uint64 `json:"diskFreeBytes"`
 }
 
 // A history keeps the last 24 hours of a few metrics in memory, for the console's plots. It is safe for concurrent use.
@@ -79,7 +82,10 @@ type reading struct {
 
 func (h *history) read() reading {
 	r := reading{at: trust.TimeOf(h.clock())}
-	histograms := map[string]*histogram{"hutong_verdict_seconds": &r.verdicts, "hutong_publication_seconds": &r.publications}
+	histograms := map[string]*histogram{
+		"hutong_verdict_seconds":     &r.verdicts,
+		"hutong_publication_seconds": &r.publications,
+	}
 	families, _ := h.metrics.Gather() // after an error, the other metrics are still there
 	for _, f := range families {
 		if f.GetName() == "hutong_disk_free_bytes" {

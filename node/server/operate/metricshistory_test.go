@@ -11,7 +11,10 @@ import (
 
 func TestSamples(t *testing.T) {
 	metrics := prometheus.NewRegistry()
-	seconds := prometheus.NewHistogram(prometheus.HistogramOpts{Name: "hutong_verdict_seconds", Buckets: []float64{1, 2, 4}})
+	seconds := prometheus.NewHistogram(prometheus.HistogramOpts{
+		Name:    "hutong_verdict_seconds",
+		Buckets: []float64{1, 2, 4},
+	})
 	metrics.MustRegister(seconds)
 	h := newHistory(metrics, time.Now)
 	for range 2 * keptSamples {
@@ -25,6 +28,7 @@ func TestSamples(t *testing.T) {
 	all := h.Samples()
 	last := all[len(all)-1]
 	if len(all) != keptSamples+1 || last.Verdicts != 100 || last.VerdictMicros != 2e6 || last.PublishMicros != 0 {
-		t.Errorf("got %d samples ending in %+v, want %d ending in 100 verdicts within 2 s", len(all), last, keptSamples+1)
+		t.Errorf("got %d samples ending in %+v, want %d ending in 100 verdicts within 2 s",
+			len(all), last, keptSamples+1)
 	}
 }

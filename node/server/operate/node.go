@@ -154,7 +154,13 @@ func (h *Handler) deadlines(v *registry.View) []api.DeadlineState {
 func deadlineStates(all []expiry.Deadline, now trust.Time) []api.DeadlineState {
 	states := make([]api.DeadlineState, 0, len(all))
 	for _, d := range all {
-		states = append(states, api.DeadlineState{What: string(d.Kind), Province: d.Province, Until: d.Until, Due: d.Due(now), Detail: d.Text(now)})
+		states = append(states, api.DeadlineState{
+			What:     string(d.Kind),
+			Province: d.Province,
+			Until:    d.Until,
+			Due:      d.Due(now),
+			Detail:   d.Text(now),
+		})
 	}
 	return states
 }
@@ -168,7 +174,13 @@ func (h *Handler) installing() *api.InstallingState {
 	if i == nil {
 		return nil
 	}
-	return &api.InstallingState{Phase: i.Phase, Received: i.Received, Expected: i.Expected, Entry: i.Entry, Since: trust.TimeOf(i.Since)}
+	return &api.InstallingState{
+		Phase:    i.Phase,
+		Received: i.Received,
+		Expected: i.Expected,
+		Entry:    i.Entry,
+		Since:    trust.TimeOf(i.Since),
+	}
 }
 
 func (h *Handler) missing(ctx context.Context) []api.MissingNode {
@@ -237,7 +249,12 @@ func overdueOf(v *registry.View, p *registry.Province) (overdue []api.OverdueAut
 		for _, a := range p.List.Part(l.Authority).Anchors {
 			name = a.Name
 		}
-		overdue = append(overdue, api.OverdueAuthority{Authority: l.Authority, Name: name, Interval: l.Interval, AsOf: l.Latest})
+		overdue = append(overdue, api.OverdueAuthority{
+			Authority: l.Authority,
+			Name:      name,
+			Interval:  l.Interval,
+			AsOf:      l.Latest,
+		})
 	}
 	return overdue
 }

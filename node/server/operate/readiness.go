@@ -31,7 +31,8 @@ const plainText = "text/plain; charset=utf-8"
 func (h *Handler) readyz(c *route.Call) error {
 	v := h.Source.View()
 	checks := h.checks(v)
-	if route.ScopeOf(c.R) == route.MonitorOnly && h.cfg.TLCP != nil { // a gateway that asks over an open connection can go on using it
+	// a gateway that asks over an open connection can go on using it
+	if route.ScopeOf(c.R) == route.MonitorOnly && h.cfg.TLCP != nil {
 		checks = append(checks, h.handshakeCheck())
 	}
 	c.W.Header().Set("Content-Type", plainText)
@@ -109,7 +110,8 @@ func (h *Handler) writeDetails(ctx context.Context, w io.Writer, v *registry.Vie
 		}
 	}
 	if i := h.installing(); i != nil {
-		fmt.Fprintf(w, "[i] installing a snapshot up to entry %d, %s: %d of %d bytes\n", i.Entry, i.Phase, i.Received, i.Expected)
+		fmt.Fprintf(w, "[i] installing a snapshot up to entry %d, %s: %d of %d bytes\n",
+			i.Entry, i.Phase, i.Received, i.Expected)
 	}
 	for _, p := range h.provinceStates(v) {
 		fmt.Fprintf(w, "[i] province %s %s\n", p.Province, v.Standing(p.Province, h.Now()))
@@ -146,7 +148,8 @@ func (h *Handler) nodeChecks(v *registry.View) []check {
 	if h.cfg.Health != nil {
 		health := h.cfg.Health.Health()
 		if i := health.Installing; i != nil && all[1].failure == "" {
-			all[1].failure = fmt.Sprintf("this node is far behind and is installing a snapshot: %s, %d of %d bytes", i.Phase, i.Received, i.Expected)
+			all[1].failure = fmt.Sprintf("this node is far behind and is installing a snapshot: %s, %d of %d bytes",
+				i.Phase, i.Received, i.Expected)
 		}
 		all = append(all, check{name: "disk", failure: health.Disk}, check{name: "membership", failure: health.Apart})
 	}
@@ -157,7 +160,9 @@ func (h *Handler) nodeChecks(v *registry.View) []check {
 func (h *Handler) handshakeCheck() check {
 	c := check{name: "tlcp"}
 	id := h.cfg.TLCP.Identity()
-	if h.cfg.KeyServerWarning != nil && h.cfg.KeyServerWarning() == KeyServerWarning && (id.SignKey.Remote() != nil || id.EncryptKey.Remote() != nil) {
+	if h.cfg.KeyServerWarning != nil &&
+		h.cfg.KeyServerWarning() == KeyServerWarning &&
+		(id.SignKey.Remote() != nil || id.EncryptKey.Remote() != nil) {
 		c.failure = "no client can connect while the TLCP keys are unavailable"
 	}
 	return c
@@ -218,16 +223,26 @@ func (h *Handler) warnings(v *registry.View) (all []string) {
 		all = append(all, h.Audit.Warnings()...)
 	}
 	if h.lacksHeadKey(v) {
-		all = append(all, "this node lacks the newest head key of the national list; install its newest bundle, or heads stop when the older keys are dropped")
+		all = append(
+			all,
+			"this node lacks the newest head key of the national list; install its newest bundle, or heads stop when the older keys are dropped",
+		)
 	}
 	if v.National == nil || h.clockDoubt(v) != "" {
 		return all
 	}
 	p := v.Provinces[v.Own]
 	if p != nil && p.Head != nil && p.Head.Issued > h.Now()+trust.Time(v.National.Policy.Skew) {
-		all = append(all, fmt.Sprintf("the head of %[1]s is dated %[2]s because the cluster's clocks were ahead. Until then other provinces "+
-			"reject its heads and miss its revocations. Ask the coordinator to run `hutong national new-epoch %[1]s` "+
-			"with a node of another province, then publish a new trust list (docs/operate/nodes.md)", v.Own, p.Head.Issued))
+		all = append(
+			all,
+			fmt.Sprintf(
+				"the head of %[1]s is dated %[2]s because the cluster's clocks were ahead. Until then other provinces "+
+					"reject its heads and miss its revocations. Ask the coordinator to run `hutong national new-epoch %[1]s` "+
+					"with a node of another province, then publish a new trust list (docs/operate/nodes.md)",
+				v.Own,
+				p.Head.Issued,
+			),
+		)
 	}
 	return all
 }
@@ -248,7 +263,11 @@ func nationalCheck(v *registry.View, now trust.Time) check {
 	c := check{name: "national-list"}
 	switch age := v.NationalAge(now); {
 	case v.UnreadFormat() > 0:
-		c.failure = fmt.Sprintf("list %d asks for format version %d, which this node does not read: install the version of hutong that the other provinces run", v.National.Sequence, v.UnreadFormat())
+		c.failure = fmt.Sprintf(
+			"list %d asks for format version %d, which this node does not read: install the version of hutong that the other provinces run",
+			v.National.Sequence,
+			v.UnreadFormat(),
+		)
 	case age.Freshness == registry.Unavailable:
 		c.failure = "none accepted yet"
 	case age.Freshness == registry.Expired:

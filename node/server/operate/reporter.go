@@ -77,10 +77,17 @@ func (r *Reporter) open(h *feature.Host) error {
 		Help:    "Time from applying a status change until another province confirmed it.",
 		Buckets: prometheus.ExponentialBuckets(0.025, 2, 13),
 	})
-	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "hutong_disk_size_bytes", Help: "Size of the disk of the data directory."},
-		func() float64 { return float64(r.diskSize()) })
-	f.NewGaugeFunc(prometheus.GaugeOpts{Name: "hutong_backup_due_timestamp_seconds", Help: "Two days after this node's last backup."},
-		func() float64 { return float64(r.backupWriter.State().Last.Add(backupInterval)) })
+	f.NewGaugeFunc(
+		prometheus.GaugeOpts{Name: "hutong_disk_size_bytes", Help: "Size of the disk of the data directory."},
+		func() float64 { return float64(r.diskSize()) },
+	)
+	f.NewGaugeFunc(
+		prometheus.GaugeOpts{
+			Name: "hutong_backup_due_timestamp_seconds",
+			Help: "Two days after this node's last backup.",
+		},
+		func() float64 { return float64(r.backupWriter.State().Last.Add(backupInterval)) },
+	)
 	return nil
 }
 

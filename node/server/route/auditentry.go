@@ -22,7 +22,10 @@ type Audit interface {
 }
 
 // ErrAuditUnavailable is returned when the audit log cannot record a change.
-var ErrAuditUnavailable = Unavailable("audit-unavailable", "The audit log of this node is unavailable; try another node")
+var ErrAuditUnavailable = Unavailable(
+	"audit-unavailable",
+	"The audit log of this node is unavailable; try another node",
+)
 
 // An AuditEntry collects the audit entry of one call. It wraps the response, so that no byte leaves before the entry is recorded. The methods
 // for handlers do nothing on a nil AuditEntry.

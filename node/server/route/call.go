@@ -23,7 +23,8 @@ const MaxSmallBody = 64 << 10
 
 // Time limits of a request. Reading and proposing together fit into WriteTimeout.
 const (
-	ReadTimeout    = 10 * time.Second // for the header and the first api.UploadChunk of the body, and then for each further chunk
+	// for the header and the first api.UploadChunk of the body, and then for each further chunk
+	ReadTimeout    = 10 * time.Second
 	WriteTimeout   = 30 * time.Second
 	ProposeTimeout = 10 * time.Second // for the cluster to commit a write
 	MaxWaiting     = 10 * time.Second // for a turn in a queue
@@ -150,7 +151,8 @@ func IdempotencyKey(r *http.Request) (string, error) {
 		return "", nil
 	}
 	if len(values) > 1 || values[0] == "" || len(values[0]) > consensus.MaxKeyBytes {
-		return "", trust.Refuse(trust.Malformed, "%s: want one value of 1 to %d visible ASCII characters", api.IdempotencyKey, consensus.MaxKeyBytes)
+		return "", trust.Refuse(trust.Malformed, "%s: want one value of 1 to %d visible ASCII characters",
+			api.IdempotencyKey, consensus.MaxKeyBytes)
 	}
 	return values[0], nil
 }

@@ -22,9 +22,18 @@ type Usage struct {
 func NewUsage(r prometheus.Registerer) *Usage {
 	f := promauto.With(r)
 	u := &Usage{
-		verdicts: f.NewCounterVec(prometheus.CounterOpts{Name: "hutong_verdicts_total", Help: "Verdicts that this node reached, by result."}, []string{"result"}),
-		errors:   f.NewCounterVec(prometheus.CounterOpts{Name: "hutong_http_errors_total", Help: "Problem responses, by HTTP status."}, []string{"status"}),
-		inFlight: f.NewGauge(prometheus.GaugeOpts{Name: "hutong_http_requests_in_flight", Help: "API requests being served."}),
+		verdicts: f.NewCounterVec(
+			prometheus.CounterOpts{Name: "hutong_verdicts_total", Help: "Verdicts that this node reached, by result."},
+			[]string{"result"},
+		),
+		errors: f.NewCounterVec(
+			prometheus.CounterOpts{Name: "hutong_http_errors_total", Help: "Problem responses, by HTTP status."},
+			[]string{"status"},
+		),
+		inFlight: f.NewGauge(prometheus.GaugeOpts{
+			Name: "hutong_http_requests_in_flight",
+			Help: "API requests being served.",
+		}),
 		judging: f.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "hutong_verdict_seconds",
 			Help:    "Time to judge a parsed credential.",

@@ -11,14 +11,25 @@ type Policy func(c *Call) error
 
 // The policies that require an access token. AnyToken leaves out mirrors, whose tokens lie on less guarded machines.
 var (
-	AnyToken            = RequireToken(func(p access.Principal) bool { return !p.Mirror() }, Forbidden("The access token of a mirror does not allow this"))
+	AnyToken = RequireToken(
+		func(p access.Principal) bool { return !p.Mirror() },
+		Forbidden("The access token of a mirror does not allow this"),
+	)
 	OperatorOnly        = RequireToken(access.Principal.Operator, errNotOperator)
 	AuthorityOnly       = RequireToken(func(p access.Principal) bool { return p.Authority != "" }, ErrOtherAuthority)
-	AuthorityOrOperator = RequireToken(func(p access.Principal) bool { return p.Authority != "" || p.Operator() }, errOnlyUses)
-	AuthorityOrHolders  = RequireToken(access.Principal.MaySeeUses, errUsesForbidden)
-	RequestersOnly      = RequireToken(func(p access.Principal) bool { return p.Requester() != "" }, Forbidden("This requires the access token of an authority or a requester"))
-	HoldersOnly         = RequireToken(access.Principal.Holders, Forbidden("This requires the access token of the holder platform"))
-	MirrorsOnly         = RequireToken(access.Principal.Mirror, Forbidden("This requires the access token of a mirror"))
+	AuthorityOrOperator = RequireToken(func(p access.Principal) bool {
+		return p.Authority != "" || p.Operator()
+	}, errOnlyUses)
+	AuthorityOrHolders = RequireToken(access.Principal.MaySeeUses, errUsesForbidden)
+	RequestersOnly     = RequireToken(
+		func(p access.Principal) bool { return p.Requester() != "" },
+		Forbidden("This requires the access token of an authority or a requester"),
+	)
+	HoldersOnly = RequireToken(
+		access.Principal.Holders,
+		Forbidden("This requires the access token of the holder platform"),
+	)
+	MirrorsOnly = RequireToken(access.Principal.Mirror, Forbidden("This requires the access token of a mirror"))
 )
 
 // Anyone accepts every call.

@@ -26,16 +26,34 @@ func (e *ProblemError) Error() string { return e.Title }
 
 // The errors that several subjects or the server return.
 var (
-	errNotOperator       = Forbidden("This requires an operator's access token")
-	ErrOtherAuthority    = Forbidden("The access token belongs to another authority")
-	errOnlyUses          = Forbidden("This requires the access token of an authority or an operator")
-	errUsesForbidden     = Forbidden("This requires the access token of an authority or of the holder platform")
-	ErrMethod            = NewProblem(http.StatusMethodNotAllowed, "method-not-allowed", "Method not allowed", "")
-	ErrStalled           = NewProblem(http.StatusRequestTimeout, api.UploadStalled, "The upload has stalled; check the network and try again", "")
-	ErrNoSubjectKey      = NewProblem(http.StatusConflict, "no-subject-key", "The province keeps no statuses by identifier: its trust list names no subject key", "")
+	errNotOperator    = Forbidden("This requires an operator's access token")
+	ErrOtherAuthority = Forbidden("The access token belongs to another authority")
+	errOnlyUses       = Forbidden("This requires the access token of an authority or an operator")
+	errUsesForbidden  = Forbidden("This requires the access token of an authority or of the holder platform")
+	ErrMethod         = NewProblem(http.StatusMethodNotAllowed, "method-not-allowed", "Method not allowed", "")
+	ErrStalled        = NewProblem(
+		http.StatusRequestTimeout,
+		api.UploadStalled,
+		"The upload has stalled; check the network and try again",
+		"",
+	)
+	ErrNoSubjectKey = NewProblem(
+		http.StatusConflict,
+		"no-subject-key",
+		"The province keeps no statuses by identifier: its trust list names no subject key",
+		"",
+	)
 	ErrSubjectKeyMissing = Unavailable("subject-key-missing", "This node does not have the province's subject keys yet")
-	errUnknownOutcome    = Unavailable("unknown-outcome", "The request may or may not have taken effect; send it again unchanged")
-	ErrInternal          = NewProblem(http.StatusInternalServerError, "internal", "Internal error; see the node's log", "")
+	errUnknownOutcome    = Unavailable(
+		"unknown-outcome",
+		"The request may or may not have taken effect; send it again unchanged",
+	)
+	ErrInternal = NewProblem(
+		http.StatusInternalServerError,
+		"internal",
+		"Internal error; see the node's log",
+		"",
+	)
 )
 
 // refusalStatus maps refusal codes to HTTP statuses. The default is 422.
@@ -90,10 +108,27 @@ var errorTable = []struct {
 	{sm2sig.ErrUnavailable, Unavailable("not-ready", "The key server is unavailable; try again")},
 	{context.Canceled, errUnknownOutcome}, // the client has disconnected
 	{context.DeadlineExceeded, errUnknownOutcome},
-	{session.ErrEnded, NewProblem(http.StatusUnauthorized, "session-ended", "The session has ended; sign in again", "")},
-	{access.ErrUnknownCertificate, NewProblem(http.StatusUnauthorized, "unknown-certificate", "The certificate is not enrolled", "")},
-	{access.ErrCertificateExpired, NewProblem(http.StatusUnauthorized, "certificate-expired", "The certificate has expired or is not yet valid", "")},
-	{access.ErrCertificateRequired, NewProblem(http.StatusUnauthorized, "certificate-required", "People must sign in with a certificate", "")},
+	{
+		session.ErrEnded,
+		NewProblem(http.StatusUnauthorized, "session-ended", "The session has ended; sign in again", ""),
+	},
+	{
+		access.ErrUnknownCertificate,
+		NewProblem(http.StatusUnauthorized, "unknown-certificate", "The certificate is not enrolled", ""),
+	},
+	{
+		access.ErrCertificateExpired,
+		NewProblem(
+			http.StatusUnauthorized,
+			"certificate-expired",
+			"The certificate has expired or is not yet valid",
+			"",
+		),
+	},
+	{
+		access.ErrCertificateRequired,
+		NewProblem(http.StatusUnauthorized, "certificate-required", "People must sign in with a certificate", ""),
+	},
 	{session.ErrMachine, NewProblem(http.StatusForbidden, "machine", "Only a person may do this", "")},
 	{access.ErrUnknownToken, NewProblem(http.StatusUnauthorized, "unauthorized", "The access token is not known", "")},
 }
@@ -106,11 +141,21 @@ func ProblemOf(err error) (p api.Problem, unexpected bool) {
 		return p, false
 	}
 	if r, ok := trust.AsRefusal(err); ok {
-		return NewProblem(cmp.Or(refusalStatus[r.Code], http.StatusUnprocessableEntity), string(r.Code), "Refused", r.Detail).Problem, false
+		return NewProblem(
+			cmp.Or(refusalStatus[r.Code], http.StatusUnprocessableEntity),
+			string(r.Code),
+			"Refused",
+			r.Detail,
+		).Problem, false
 	}
 	if tooLarge, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		detail := fmt.Sprintf("at most %d bytes", tooLarge.Limit)
-		return NewProblem(http.StatusRequestEntityTooLarge, string(trust.TooLarge), "The body is too large", detail).Problem, false
+		return NewProblem(
+			http.StatusRequestEntityTooLarge,
+			string(trust.TooLarge),
+			"The body is too large",
+			detail,
+		).Problem, false
 	}
 	for _, row := range errorTable {
 		if errors.Is(err, row.err) {
@@ -125,7 +170,9 @@ func ProblemOf(err error) (p api.Problem, unexpected bool) {
 
 // NewProblem returns an error with its own response. A feature declares its errors with it. docs/formats/http.md lists the codes.
 func NewProblem(status int, code, title, detail string) *ProblemError {
-	return &ProblemError{api.Problem{Type: "urn:hutong:problem:" + code, Title: title, Status: status, Detail: detail, Code: code}}
+	return &ProblemError{
+		api.Problem{Type: "urn:hutong:problem:" + code, Title: title, Status: status, Detail: detail, Code: code},
+	}
 }
 
 // NotFound returns the error for a 404 response.

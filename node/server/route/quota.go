@@ -53,7 +53,12 @@ var errEvicted = fmt.Errorf("%w: other requests needed the memory of this slow u
 
 // NewBodyQuota returns an unused quota. The limits are in bytes.
 func NewBodyQuota(limit, limitPerAddress int) *BodyQuota {
-	return &BodyQuota{limit: limit, limitPerAddress: limitPerAddress, shares: map[netip.Prefix]int{}, moving: map[*Claim]transfer{}}
+	return &BodyQuota{
+		limit:           limit,
+		limitPerAddress: limitPerAddress,
+		shares:          map[netip.Prefix]int{},
+		moving:          map[*Claim]transfer{},
+	}
 }
 
 // QuotaWithinMemory returns a quota of most bytes, of which one address may use a quarter. Where memory is short, the total shrinks to a
@@ -148,7 +153,9 @@ func (b *BodyQuota) victims(from netip.Prefix, n int) (victims []*Claim, enough 
 	if lacking <= 0 {
 		return nil, true
 	}
-	for _, c := range slices.SortedFunc(maps.Keys(b.moving), func(x, y *Claim) int { return b.shares[y.from] - b.shares[x.from] }) {
+	for _, c := range slices.SortedFunc(maps.Keys(b.moving), func(x, y *Claim) int {
+		return b.shares[y.from] - b.shares[x.from]
+	}) {
 		share := b.shares[c.from]
 		slow := time.Since(b.moving[c].begun) > ReadTimeout
 		if c.from != from && (share > b.shares[from]+n || (slow && share > ordinaryShare)) {

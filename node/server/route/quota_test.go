@@ -32,7 +32,10 @@ func (w *watched) Read(b []byte) (int, error) {
 // TestQuotaCoversBody checks that a body of any length, announced or not, is read within its claim.
 func TestQuotaCoversBody(t *testing.T) {
 	const limit = 1 << 20
-	for _, size := range []int{0, 1, initialCapacity - 1, initialCapacity, initialCapacity + 1, 3 * initialCapacity, limit - 1, limit, limit + 1} {
+	for _, size := range []int{
+		0, 1, initialCapacity - 1, initialCapacity, initialCapacity + 1, 3 * initialCapacity, limit - 1, limit,
+		limit + 1,
+	} {
 		for _, announced := range []bool{true, false} {
 			b := NewBodyQuota(4*limit, limit+limit/2+1) // one body and the half that it outgrew
 			want := bytes.Repeat([]byte("x"), size)
@@ -49,7 +52,8 @@ func TestQuotaCoversBody(t *testing.T) {
 					t.Errorf("reading %d bytes (announced: %t) = %v, want too large", size, announced, err)
 				}
 			} else if err != nil || !bytes.Equal(got, want) || b.used != cap(got) {
-				t.Errorf("reading %d bytes (announced: %t) = %d, %v, with %d held for %d", size, announced, len(got), err, b.used, cap(got))
+				t.Errorf("reading %d bytes (announced: %t) = %d, %v, with %d held for %d",
+					size, announced, len(got), err, b.used, cap(got))
 			}
 			done()
 			if b.used != 0 || len(b.shares) != 0 {

@@ -44,11 +44,16 @@ type AuditClass int
 
 // The audit classes. Downloads of keys or of the whole state count as changes.
 const (
-	AuditChange   AuditClass = iota + 1 // durable before the handler runs and again before the response; otherwise refused
-	AuditSignIn                         // durable before the response, but served even if the log fails
-	AuditLookup                         // queued; never waits or fails
-	AuditVerdicts                       // like AuditLookup, with one entry for each verdict
-	AuditNone                           // probes and static content
+	// durable before the handler runs and again before the response; otherwise refused
+	AuditChange AuditClass = iota + 1
+	// durable before the response, but served even if the log fails
+	AuditSignIn
+	// queued; never waits or fails
+	AuditLookup
+	// like AuditLookup, with one entry for each verdict
+	AuditVerdicts
+	// probes and static content
+	AuditNone
 )
 
 // An EndpointClass says whether a route's response can say that a credential is in force.
@@ -63,7 +68,13 @@ const (
 // Check returns an error if rt leaves a decision open. No decision has a default, because a wrong one would not show.
 func (rt *Route) Check() error {
 	switch {
-	case rt.Pattern == "" || rt.Handle == nil || rt.Policy == nil || rt.Audit == 0 || rt.Class == 0 || rt.ZH == "" || rt.EN == "":
+	case rt.Pattern == "" ||
+		rt.Handle == nil ||
+		rt.Policy == nil ||
+		rt.Audit == 0 ||
+		rt.Class == 0 ||
+		rt.ZH == "" ||
+		rt.EN == "":
 		return fmt.Errorf("route %q: want Pattern, Policy, Audit, Class, Handle, ZH and EN", rt.Pattern)
 	case rt.Audit == AuditNone && strings.HasPrefix(rt.Pattern, http.MethodPost):
 		return fmt.Errorf("route %q: the audit log must record a POST", rt.Pattern)

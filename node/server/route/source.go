@@ -17,8 +17,10 @@ type Reader interface {
 	ReadTx() *consensus.ReadTx // a consistent pair of view and status events; the caller closes it
 	Changed() <-chan struct{}  // closed at the next change of state
 	Leader() (id, address string, self bool)
-	CaughtUp() bool                                            // whether this node has caught up with the cluster since it started
-	NationalChain(from uint64, maxBytes int) ([][]byte, error) // signed envelopes in ascending order
+	// whether this node has caught up with the cluster since it started
+	CaughtUp() bool
+	// signed envelopes in ascending order
+	NationalChain(from uint64, maxBytes int) ([][]byte, error)
 }
 
 // Consistency waits until read transactions are as recent as a request demands.

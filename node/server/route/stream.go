@@ -64,7 +64,14 @@ type Duplex struct {
 // Duplex returns a Duplex for the call. A failed write calls cancel, and a successful one calls delivered. The caller must arrange
 // that the end of ctx calls Interrupt.
 func (c *Call) Duplex(ctx context.Context, cancel context.CancelCauseFunc, delivered func(lines int)) *Duplex {
-	return &Duplex{w: c.W, body: c.R.Body, control: http.NewResponseController(c.W), ctx: ctx, cancel: cancel, delivered: delivered}
+	return &Duplex{
+		w:         c.W,
+		body:      c.R.Body,
+		control:   http.NewResponseController(c.W),
+		ctx:       ctx,
+		cancel:    cancel,
+		delivered: delivered,
+	}
 }
 
 // Interrupt stops waiting for the client after a shutdown, an eviction or a failed write.

@@ -46,7 +46,11 @@ func (k Keyring) Subjects(v *registry.View, code trust.Province, id string) ([]t
 }
 
 // FileSubjects is Subjects for the SM3 of a signed range of a sealed file.
-func (k Keyring) FileSubjects(v *registry.View, code trust.Province, signedRange trust.Digest) ([]trust.Subject, error) {
+func (k Keyring) FileSubjects(
+	v *registry.View,
+	code trust.Province,
+	signedRange trust.Digest,
+) ([]trust.Subject, error) {
 	if _, err := k.Of(v, code); err != nil {
 		return nil, err
 	}
@@ -62,7 +66,12 @@ func complete(subjects []trust.Subject, missing int) ([]trust.Subject, error) {
 
 // SubjectInUse returns the subject that the authority has already used for a credential, so that the subject survives a key rotation.
 // Otherwise it returns the first subject.
-func SubjectInUse(log *registry.Log, authority string, kind statuslog.Kind, subjects []trust.Subject) (trust.Subject, error) {
+func SubjectInUse(
+	log *registry.Log,
+	authority string,
+	kind statuslog.Kind,
+	subjects []trust.Subject,
+) (trust.Subject, error) {
 	for _, subject := range subjects {
 		if len(subjects) == 1 {
 			break
@@ -79,7 +88,10 @@ func SubjectInUse(log *registry.Log, authority string, kind statuslog.Kind, subj
 }
 
 // ErrOthersIdentifier refuses an event that would get a receipt and change nothing.
-var ErrOthersIdentifier = trust.Refuse(trust.UnknownAuthority, "the identifier names another authority, which alone can state its status")
+var ErrOthersIdentifier = trust.Refuse(
+	trust.UnknownAuthority,
+	"the identifier names another authority, which alone can state its status",
+)
 
 // Names converts the names that need a subject key to subjects.
 type Names interface {
@@ -128,7 +140,9 @@ func EventSubject(in *api.Event, kind statuslog.Kind, names Names) (s trust.Subj
 	case file && kind.OfFile() && in.Subject == nil && !other:
 		return names.File(kind, in.File)
 	case file, kind.OfFile() && (in.Subject == nil || other):
-		return s, errors.New("file: only an event of kind file or affirmation has one, and it has exactly one of file and subject")
+		return s, errors.New(
+			"file: only an event of kind file or affirmation has one, and it has exactly one of file and subject",
+		)
 	case in.Seal != nil && kind == statuslog.KindSeal && in.Subject == nil && in.Handle == "" && in.Identifier == "":
 		return statuslog.NamedSeal(in.Seal.ID, in.Seal.Name)
 	case in.Seal != nil, kind == statuslog.KindSeal && in.Subject == nil:

@@ -83,7 +83,12 @@ func (f *Front) build(cfg Config) {
 	f.Verifying = verify.New(s, cfg.Verifying)
 	f.Issuing = issuing.New(s, cfg.Issuing)
 	cfg.Shared = s
-	cfg.Routes = slices.Concat(f.Verifying.Routes(), f.Issuing.Routes(), lists.New(s, cfg.Lists).Routes(), operate.New(s, cfg.Operate).Routes())
+	cfg.Routes = slices.Concat(
+		f.Verifying.Routes(),
+		f.Issuing.Routes(),
+		lists.New(s, cfg.Lists).Routes(),
+		operate.New(s, cfg.Operate).Routes(),
+	)
 	if cfg.More != nil {
 		cfg.Routes = append(cfg.Routes, cfg.More(f)...)
 	}

@@ -47,7 +47,12 @@ type bodySchema struct {
 // Describe parses an OpenAPI document. It fails if the JSON or one of its schemas is malformed.
 func Describe(document []byte) (*Description, error) {
 	d := new(Description)
-	closed := strings.NewReplacer("#/components/schemas/", "#/$defs/", strconv.Quote(KnownValues), `"enum"`).Replace(string(document))
+	closed := strings.NewReplacer(
+		"#/components/schemas/",
+		"#/$defs/",
+		strconv.Quote(KnownValues),
+		`"enum"`,
+	).Replace(string(document))
 	err := json.Unmarshal([]byte(closed), d)
 	if err != nil {
 		return nil, err

@@ -41,6 +41,9 @@ func (p *Page) AllowCamera() {
 			return err
 		}
 		allow := browser.SetPermission(&browser.PermissionDescriptor{Name: "camera"}, browser.PermissionSettingGranted)
-		return allow.WithBrowserContextID(info.BrowserContextID).Do(cdp.WithExecutor(ctx, chromedp.FromContext(ctx).Browser))
+		return allow.WithBrowserContextID(info.BrowserContextID).Do(cdp.WithExecutor(
+			ctx,
+			chromedp.FromContext(ctx).Browser,
+		))
 	}))
 }

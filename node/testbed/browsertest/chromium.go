@@ -22,10 +22,19 @@ const hostRules = "MAP " + RemoteHost + " 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE lo
 
 // chromium starts the shared process at its first call.
 var chromium = sync.OnceValues(func() (context.Context, error) {
-	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.NoSandbox, chromedp.DisableGPU, chromedp.IgnoreCertErrors, chromedp.WSURLReadTimeout(2*time.Minute), chromedp.Env(zone),
-		chromedp.Flag("no-proxy-server", true), chromedp.Flag("host-resolver-rules", hostRules), chromedp.Flag("deny-permission-prompts", true),
-		chromedp.Flag("use-fake-device-for-media-stream", true), chromedp.Flag("use-file-for-fake-video-capture", filmFile()))
+	options := append(
+		chromedp.DefaultExecAllocatorOptions[:],
+		chromedp.NoSandbox,
+		chromedp.DisableGPU,
+		chromedp.IgnoreCertErrors,
+		chromedp.WSURLReadTimeout(2*time.Minute),
+		chromedp.Env(zone),
+		chromedp.Flag("no-proxy-server", true),
+		chromedp.Flag("host-resolver-rules", hostRules),
+		chromedp.Flag("deny-permission-prompts", true),
+		chromedp.Flag("use-fake-device-for-media-stream", true),
+		chromedp.Flag("use-file-for-fake-video-capture", filmFile()),
+	)
 	allocator, stop := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, cancel := chromedp.NewContext(allocator, quiet)
 	stopBrowser = func() {
@@ -93,13 +102,18 @@ func (w chromiumWindow) intercept(pattern string, status int, body string) (star
 	ctx, cancel := context.WithCancel(w.ctx)
 	chromedp.ListenTarget(ctx, func(event any) {
 		if e, ok := event.(*fetch.EventRequestPaused); ok {
-			response := fetch.FulfillRequest(e.RequestID, int64(status)).WithBody(base64.StdEncoding.EncodeToString([]byte(body))).
+			response := fetch.FulfillRequest(
+				e.RequestID,
+				int64(status),
+			).WithBody(base64.StdEncoding.EncodeToString([]byte(body))).
 				WithResponseHeaders([]*fetch.HeaderEntry{{Name: "Content-Type", Value: "application/json"}})
 			go chromedp.Run(ctx, response) // a listener must not block
 		}
 	})
-	return fetch.Enable().WithPatterns([]*fetch.RequestPattern{{URLPattern: pattern}}), chromedp.ActionFunc(func(ctx context.Context) error {
-		defer cancel()
-		return fetch.Disable().Do(ctx)
-	})
+	return fetch.Enable().WithPatterns(
+			[]*fetch.RequestPattern{{URLPattern: pattern}},
+		), chromedp.ActionFunc(func(ctx context.Context) error {
+			defer cancel()
+			return fetch.Disable().Do(ctx)
+		})
 }

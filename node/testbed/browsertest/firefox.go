@@ -37,7 +37,9 @@ var firefox = sync.OnceValues(func() (*bidi, error) {
 	if err := os.WriteFile(filepath.Join(scratch(), "user.js"), []byte(firefoxSettings), 0o600); err != nil {
 		return nil, err
 	}
-	cmd := exec.Command("firefox-esr", "--headless", "--no-remote", "--profile", scratch(), "--remote-debugging-port", "0")
+	cmd := exec.Command(
+		"firefox-esr", "--headless", "--no-remote", "--profile", scratch(), "--remote-debugging-port", "0",
+	)
 	cmd.Env = append(os.Environ(), zone, "HOME="+scratch())
 	address, stop, err := startProcess(cmd, scratch())
 	if err != nil {
@@ -51,8 +53,12 @@ var firefox = sync.OnceValues(func() (*bidi, error) {
 		return nil, err
 	}
 	return b, errors.Join(
-		b.call(ctx, "session.new", object{"capabilities": object{"alwaysMatch": object{"acceptInsecureCerts": true}}}, nil),
-		b.call(ctx, "session.subscribe", object{"events": []string{"log.entryAdded", "network.beforeRequestSent"}}, nil))
+		b.call(ctx, "session.new", object{
+			"capabilities": object{"alwaysMatch": object{"acceptInsecureCerts": true}},
+		}, nil),
+		b.call(ctx, "session.subscribe", object{
+			"events": []string{"log.entryAdded", "network.beforeRequestSent"},
+		}, nil))
 })
 
 type firefoxWindow struct {
@@ -114,13 +120,20 @@ func (w *firefoxWindow) Execute(ctx context.Context, method string, params, resu
 		result.(*runtime.EvaluateReturns).Result = &runtime.RemoteObject{Value: text}
 		return err
 	case *page.AddScriptToEvaluateOnNewDocumentParams:
-		return w.call(ctx, "script.addPreloadScript", object{"functionDeclaration": "() => {" + p.Source + "\n}", "contexts": []string{w.id}}, nil)
+		return w.call(ctx, "script.addPreloadScript", object{
+			"functionDeclaration": "() => {" + p.Source + "\n}",
+			"contexts":            []string{w.id},
+		}, nil)
 	case *emulation.SetDeviceMetricsOverrideParams:
-		return w.call(ctx, "browsingContext.setViewport", object{"context": w.id, "viewport": object{"width": p.Width, "height": p.Height}}, nil)
+		return w.call(ctx, "browsingContext.setViewport", object{
+			"context":  w.id,
+			"viewport": object{"width": p.Width, "height": p.Height},
+		}, nil)
 	case *input.DispatchKeyEventParams:
 		return w.press(ctx, p)
 	}
-	if method == emulation.CommandSetTouchEmulationEnabled || method == network.CommandClearBrowserCache { // both are off
+	// both are off
+	if method == emulation.CommandSetTouchEmulationEnabled || method == network.CommandClearBrowserCache {
 		return nil
 	}
 	return fmt.Errorf("%s has no translation for Firefox; see browsertest.Only", method)
@@ -132,7 +145,11 @@ func (w *firefoxWindow) evaluate(ctx context.Context, script string) (object, er
 		Result           object
 		ExceptionDetails *struct{ Text string }
 	}
-	err := w.call(ctx, "script.evaluate", object{"expression": script, "target": object{"context": w.id}, "awaitPromise": true}, &answer)
+	err := w.call(ctx, "script.evaluate", object{
+		"expression":   script,
+		"target":       object{"context": w.id},
+		"awaitPromise": true,
+	}, &answer)
 	if answer.ExceptionDetails != nil {
 		return nil, errors.New(answer.ExceptionDetails.Text)
 	}
@@ -170,7 +187,11 @@ func (w *firefoxWindow) press(ctx context.Context, e *input.DispatchKeyEventPara
 	if special, ok := webDriverKeys[key]; ok {
 		key = string(special)
 	}
-	keys := object{"type": "key", "id": "keyboard", "actions": []object{{"type": "keyDown", "value": key}, {"type": "keyUp", "value": key}}}
+	keys := object{
+		"type":    "key",
+		"id":      "keyboard",
+		"actions": []object{{"type": "keyDown", "value": key}, {"type": "keyUp", "value": key}},
+	}
 	return w.call(ctx, "input.performActions", object{"context": w.id, "actions": []object{keys}}, nil)
 }
 
@@ -186,13 +207,22 @@ func (w *firefoxWindow) upload(selector string, paths []string) chromedp.Action 
 		if err != nil {
 			return err
 		}
-		return w.call(ctx, "input.setFiles", object{"context": w.id, "element": object{"sharedId": field["sharedId"]}, "files": paths}, nil)
+		return w.call(ctx, "input.setFiles", object{
+			"context": w.id,
+			"element": object{"sharedId": field["sharedId"]},
+			"files":   paths,
+		}, nil)
 	})
 }
 
 func (w *firefoxWindow) picture(_ Size, png *[]byte) chromedp.Action {
 	return chromedp.ActionFunc(func(ctx context.Context) error {
-		return w.call(ctx, "browsingContext.captureScreenshot", object{"context": w.id, "origin": "document"}, &struct{ Data *[]byte }{png})
+		return w.call(
+			ctx,
+			"browsingContext.captureScreenshot",
+			object{"context": w.id, "origin": "document"},
+			&struct{ Data *[]byte }{png},
+		)
 	})
 }
 
@@ -213,7 +243,12 @@ func (w *firefoxWindow) intercept(pattern string, status int, body string) (star
 	}))
 	var added object
 	start = chromedp.ActionFunc(func(ctx context.Context) error {
-		return w.call(ctx, "network.addIntercept", object{"phases": []string{"beforeRequestSent"}, "contexts": []string{w.id}}, &added)
+		return w.call(ctx, "network.addIntercept", object{
+			"phases":   []string{"beforeRequestSent"},
+			"contexts": []string{w.id},
+		}, &added)
 	})
-	return start, chromedp.ActionFunc(func(ctx context.Context) error { return w.call(ctx, "network.removeIntercept", added, nil) })
+	return start, chromedp.ActionFunc(func(ctx context.Context) error {
+		return w.call(ctx, "network.removeIntercept", added, nil)
+	})
 }

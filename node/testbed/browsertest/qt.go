@@ -28,10 +28,19 @@ func openQt(t testing.TB, fault func(string)) (window, error) {
 		return nil, err
 	}
 	dir := t.TempDir()
-	cmd := exec.Command("/usr/bin/python3", "-c", qtProgram, dir, // only Debian's Python has Debian's modules
-		"--no-sandbox", "--disable-gpu", "--ignore-certificate-errors", "--no-proxy-server", "--host-resolver-rules="+hostRules,
-		"--use-fake-device-for-media-stream", "--use-file-for-fake-video-capture="+filmFile())
-	cmd.Env = append(os.Environ(), zone, "QT_QPA_PLATFORM=offscreen", "QT_QUICK_BACKEND=software", fmt.Sprint("QTWEBENGINE_REMOTE_DEBUGGING=", ports[0]))
+	cmd := exec.Command(
+		"/usr/bin/python3", "-c", qtProgram, dir, // only Debian's Python has Debian's modules
+		"--no-sandbox", "--disable-gpu", "--ignore-certificate-errors",
+		"--no-proxy-server", "--host-resolver-rules="+hostRules,
+		"--use-fake-device-for-media-stream", "--use-file-for-fake-video-capture="+filmFile(),
+	)
+	cmd.Env = append(
+		os.Environ(),
+		zone,
+		"QT_QPA_PLATFORM=offscreen",
+		"QT_QUICK_BACKEND=software",
+		fmt.Sprint("QTWEBENGINE_REMOTE_DEBUGGING=", ports[0]),
+	)
 	orders, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -105,7 +114,10 @@ func (w qtWindow) upload(selector string, paths []string) chromedp.Action {
 		document.querySelector(%q).click();
 	})`, selector)
 	asUser := func(e *runtime.EvaluateParams) *runtime.EvaluateParams { return e.WithUserGesture(true) }
-	return chromedp.Tasks{chromedp.ActionFunc(func(context.Context) error { return w.tell(paths) }), chromedp.Evaluate(script, nil, asUser, awaitPromise)}
+	return chromedp.Tasks{
+		chromedp.ActionFunc(func(context.Context) error { return w.tell(paths) }),
+		chromedp.Evaluate(script, nil, asUser, awaitPromise),
+	}
 }
 
 // run gives keys to qt.py, because Qt's DevTools lose them.
@@ -118,7 +130,8 @@ func (w qtWindow) run(ctx context.Context, actions ...chromedp.Action) error {
 			if err := w.tell(key); err != nil {
 				return err
 			}
-			action = input.DispatchMouseEvent(input.MouseReleased, 0, 0) // does nothing, but returns only after the page has had the key
+			// does nothing, but returns only after the page has had the key
+			action = input.DispatchMouseEvent(input.MouseReleased, 0, 0)
 		}
 		if err := chromedp.Run(ctx, action); err != nil {
 			return err
@@ -132,7 +145,9 @@ func (qtWindow) picture(size Size, png *[]byte) chromedp.Action {
 	var height int64
 	return chromedp.Tasks{
 		chromedp.Evaluate("document.documentElement.scrollHeight", &height),
-		chromedp.ActionFunc(func(ctx context.Context) error { return chromedp.EmulateViewport(size.Width, height).Do(ctx) }),
+		chromedp.ActionFunc(func(ctx context.Context) error {
+			return chromedp.EmulateViewport(size.Width, height).Do(ctx)
+		}),
 		chromedp.CaptureScreenshot(png),
 		chromedp.EmulateViewport(size.Width, size.Height),
 	}

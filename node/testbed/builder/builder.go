@@ -72,7 +72,10 @@ func (b *Builder) Build() (files map[string][]byte, err error) {
 	defer b.mu.Unlock()
 	if b.files == nil {
 		if b.files, err = generate(b.ctx); err != nil {
-			return nil, fmt.Errorf("building the verifier of the offline page, which needs Go and a clone of the repository: %w", err)
+			return nil, fmt.Errorf(
+				"building the verifier of the offline page, which needs Go and a clone of the repository: %w",
+				err,
+			)
 		}
 	}
 	return b.files, nil

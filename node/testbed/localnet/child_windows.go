@@ -17,7 +17,9 @@ func childAttributes() *syscall.SysProcAttr {
 func askToStop(p *os.Process) error {
 	var inner error
 	// The handle keeps the ID from being reused. There is none once the process has been waited for.
-	if err := p.WithHandle(func(uintptr) { inner = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(p.Pid)) }); err != nil {
+	if err := p.WithHandle(func(uintptr) {
+		inner = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(p.Pid))
+	}); err != nil {
 		return err
 	}
 	return inner

@@ -47,10 +47,17 @@ func (f *Federation) Close() error { return Parallel(f.Nodes(), (*Node).Stop) }
 func (f *Federation) Exited() error { return exited(f.Nodes()) }
 
 // Await waits until check has succeeded for every node. what and within apply to each node, as in Retry.
-func (f *Federation) Await(ctx context.Context, what string, within time.Duration, check func(*Node, context.Context) error) error {
+func (f *Federation) Await(
+	ctx context.Context,
+	what string,
+	within time.Duration,
+	check func(*Node, context.Context) error,
+) error {
 	all := f.Nodes()
 	for _, n := range all {
-		err := Retry(ctx, "node "+n.Name+" "+what, within, func(ctx context.Context) error { return check(n, ctx) }, all...)
+		err := Retry(ctx, "node "+n.Name+" "+what, within, func(ctx context.Context) error {
+			return check(n, ctx)
+		}, all...)
 		if err != nil {
 			return err
 		}
@@ -107,16 +114,28 @@ func (c *Cluster) PublishList(ctx context.Context, envelope []byte) error {
 	return publish(ctx, c, "a trust list", envelope, (*client.Client).PublishList)
 }
 
-func publish[T any](ctx context.Context, c *Cluster, what string, envelope []byte, send func(*client.Client, context.Context, []byte) (T, error)) error {
-	return Retry(ctx, "the cluster of "+string(c.Province)+" to accept "+what, Timeout, func(ctx context.Context) error {
-		leader, err := c.Leader(ctx)
-		if err != nil {
+func publish[T any](
+	ctx context.Context,
+	c *Cluster,
+	what string,
+	envelope []byte,
+	send func(*client.Client, context.Context, []byte) (T, error),
+) error {
+	return Retry(
+		ctx,
+		"the cluster of "+string(c.Province)+" to accept "+what,
+		Timeout,
+		func(ctx context.Context) error {
+			leader, err := c.Leader(ctx)
+			if err != nil {
+				return err
+			}
+			_, err = send(leader.Client, ctx, envelope)
+			if p, ok := errors.AsType[*client.ProblemError](err); ok && p.Status != http.StatusServiceUnavailable {
+				return Permanent(err)
+			}
 			return err
-		}
-		_, err = send(leader.Client, ctx, envelope)
-		if p, ok := errors.AsType[*client.ProblemError](err); ok && p.Status != http.StatusServiceUnavailable {
-			return Permanent(err)
-		}
-		return err
-	}, c.Nodes...)
+		},
+		c.Nodes...,
+	)
 }

@@ -46,11 +46,16 @@ type Node struct {
 	Args   []string // replace the arguments, to run another server such as a licence store
 
 	// Otherwise the node runs in this process.
-	Logger    *slog.Logger     // required
-	Clock     func() time.Time // nil means the system's
-	Reads     int              // newest format version that the node understands, to imitate another build; 0 means this build's
-	Host      *memnet.Host     // its place on a network in memory, which Client then uses too; nil means real sockets
-	KeyRounds int              // see keyfile.Protector.Rounds
+	// required
+	Logger *slog.Logger
+	// nil means the system's
+	Clock func() time.Time
+	// newest format version that the node understands, to imitate another build; 0 means this build's
+	Reads int
+	// its place on a network in memory, which Client then uses too; nil means real sockets
+	Host *memnet.Host
+	// see keyfile.Protector.Rounds
+	KeyRounds int
 
 	input   string              // of the child
 	current atomic.Pointer[run] // nil while stopped
@@ -291,7 +296,10 @@ func (n *Node) Ready(ctx context.Context) error {
 }
 
 // ProvinceState returns the node's state of a province and its applied Raft index. It fails if the node does not know the province.
-func (n *Node) ProvinceState(ctx context.Context, code trust.Province) (p api.ProvinceState, applied uint64, err error) {
+func (n *Node) ProvinceState(
+	ctx context.Context,
+	code trust.Province,
+) (p api.ProvinceState, applied uint64, err error) {
 	state, err := n.Client.Node(ctx)
 	if err != nil {
 		return p, 0, err

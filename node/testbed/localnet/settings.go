@@ -60,7 +60,11 @@ func (s *Settings) sign(n *Node, anew bool) (_ []byte, err error) {
 			s.nodes = append(s.nodes, n)
 		}
 	}
-	if anew || s.raw == nil || d.Shared != s.last.Shared || d.Cluster != s.last.Cluster || !slices.EqualFunc(d.Access, s.last.Access, access.Principal.Equal) {
+	if anew ||
+		s.raw == nil ||
+		d.Shared != s.last.Shared ||
+		d.Cluster != s.last.Cluster ||
+		!slices.EqualFunc(d.Access, s.last.Access, access.Principal.Equal) {
 		d.Number = d.Number + 1
 		d.Issued = trust.TimeOf(time.Now())
 		if n.Clock != nil {
@@ -97,17 +101,26 @@ func (n *Node) PublishSettings() error {
 	i := slices.IndexFunc(all, (*Node).Running)
 	if i < 0 {
 		for _, stopped := range all {
-			err = errors.Join(err, os.WriteFile(filepath.Join(filepath.Dir(stopped.ConfigFile), config.SettingsFile), raw, 0o600))
+			err = errors.Join(
+				err,
+				os.WriteFile(filepath.Join(filepath.Dir(stopped.ConfigFile), config.SettingsFile), raw, 0o600),
+			)
 		}
 		return err
 	}
-	return Retry(context.Background(), all[i].Name+" to accept the province settings", Timeout, func(ctx context.Context) error {
-		_, err := all[i].Client.PublishSettings(ctx, raw)
-		if p, ok := errors.AsType[*client.ProblemError](err); ok && p.Status != http.StatusServiceUnavailable {
-			return Permanent(err)
-		}
-		return err
-	}, all[i])
+	return Retry(
+		context.Background(),
+		all[i].Name+" to accept the province settings",
+		Timeout,
+		func(ctx context.Context) error {
+			_, err := all[i].Client.PublishSettings(ctx, raw)
+			if p, ok := errors.AsType[*client.ProblemError](err); ok && p.Status != http.StatusServiceUnavailable {
+				return Permanent(err)
+			}
+			return err
+		},
+		all[i],
+	)
 }
 
 // AddToken publishes a new token for who, and returns it.

@@ -17,7 +17,13 @@ type permanent struct{ error }
 
 // Retry calls try every 5 ms until it succeeds. It gives up when within has passed, when try returns a Permanent error, or when a watched
 // node exits unexpectedly. what completes the message "waiting for ...".
-func Retry(ctx context.Context, what string, within time.Duration, try func(context.Context) error, watched ...*Node) error {
+func Retry(
+	ctx context.Context,
+	what string,
+	within time.Duration,
+	try func(context.Context) error,
+	watched ...*Node,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	for {

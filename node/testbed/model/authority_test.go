@@ -45,8 +45,9 @@ func (w *world) release(l *licence) {
 }
 
 var statuses = []string{
-	"suspended", "suspended", "suspended", "suspended", "suspended", "valid", "valid", "valid", "valid", "valid", "valid", "valid",
-	"revoked", "revoked", "rescinded", "cancelled", "lapsed", "superseded", "transferred", "not-active", "other",
+	"suspended", "suspended", "suspended", "suspended", "suspended", "valid", "valid", "valid", "valid", "valid",
+	"valid", "valid", "revoked", "revoked", "rescinded", "cancelled", "lapsed", "superseded", "transferred",
+	"not-active", "other",
 }
 
 // maxEvents bounds the events about one licence. The cost of a check doubles with each event whose fate is open.
@@ -85,12 +86,24 @@ func (w *world) draftEvent(keep func(*licence) bool) *draft {
 	}
 	w.touch(l)
 	l.drafts++
-	f := model.Fact{Kind: model.Event, Province: l.home().name(), About: l.truth.Licence, Status: pick(w, "status", statuses), Since: int64(now())}
+	f := model.Fact{
+		Kind:     model.Event,
+		Province: l.home().name(),
+		About:    l.truth.Licence,
+		Status:   pick(w, "status", statuses),
+		Since:    int64(now()),
+	}
 	if w.chance("late", 15) {
 		f.Since -= int64(w.number("seconds", 60))
 	}
 	if !model.Final(f.Status) && w.chance("expires", 50) && !l.truth.File {
-		f.Expires = int64(pick(w, "end", []trust.Time{now() + 3, now() + 20, now() + hour, now() + year, statuslog.NoEnd}))
+		f.Expires = int64(pick(w, "end", []trust.Time{
+			now() + 3,
+			now() + 20,
+			now() + hour,
+			now() + year,
+			statuslog.NoEnd,
+		}))
 	}
 	d := &draft{by: l.authority(), licence: l, fact: f, name: l.name(w.chance("by identifier", 50))}
 	w.relate(d)
@@ -131,7 +144,9 @@ func (w *world) correction() bool {
 	final := func(e loggedEvent) bool {
 		return model.Final(e.fact.Status) && w.inLog(e) && !slices.Contains(w.moved, e.fact)
 	}
-	d := w.draftEvent(func(l *licence) bool { return l.shows == nil && !l.byNumber && slices.ContainsFunc(l.events, final) })
+	d := w.draftEvent(func(l *licence) bool {
+		return l.shows == nil && !l.byNumber && slices.ContainsFunc(l.events, final)
+	})
 	if d == nil {
 		return false
 	}
@@ -255,7 +270,12 @@ type proposal struct {
 func (w *world) propose(n *member, d *draft, f *model.Fact) *proposal {
 	w.truth.Drop(f) // it has no effect before the approval
 	var out struct{ ID string }
-	if !w.write(n, request{route: "POST /v1/status-proposals", token: d.by.Token, key: rand.Text(), body: d.json(label(f))}, &out).ok() {
+	if !w.write(n, request{
+		route: "POST /v1/status-proposals",
+		token: d.by.Token,
+		key:   rand.Text(),
+		body:  d.json(label(f)),
+	}, &out).ok() {
 		return nil
 	}
 	p := &proposal{draft: d, id: out.ID, stated: f}
@@ -322,16 +342,31 @@ func (w *world) usedAnchor(keep func(*anchor) bool) *anchor {
 func (w *world) certificateDraft(by *authority, about *anchor, status string) *draft {
 	since := now() - trust.Time(w.number("hours ago", 2)*hour)
 	return &draft{
-		by:   by,
-		fact: model.Fact{Kind: model.Certificate, Province: by.home.name(), About: about.id, Status: status, Since: int64(since)},
-		name: object{"kind": "certificate", "subject": statuslog.CertificateSubject(about.certificate.Issuer(), about.certificate.SerialDER)},
+		by: by,
+		fact: model.Fact{
+			Kind:     model.Certificate,
+			Province: by.home.name(),
+			About:    about.id,
+			Status:   status,
+			Since:    int64(since),
+		},
+		name: object{
+			"kind":    "certificate",
+			"subject": statuslog.CertificateSubject(about.certificate.Issuer(), about.certificate.SerialDER),
+		},
 	}
 }
 
 func (w *world) ownCertificateEvent() bool {
 	a := w.usedAnchor(unshared)
 	if a != nil {
-		w.submit(w.certificateDraft(a.authority, a, pick(w, "status", []string{"suspended", "valid", "valid", "cancelled", "revoked"})))
+		w.submit(w.certificateDraft(a.authority, a, pick(w, "status", []string{
+			"suspended",
+			"valid",
+			"valid",
+			"cancelled",
+			"revoked",
+		})))
 	}
 	return a != nil
 }
@@ -366,17 +401,33 @@ func (w *world) crl() bool {
 	p := a.authority.home
 	time.Sleep(time.Second) // CRLs differ in their dates
 	entries := p.crl.Entries
-	i := slices.IndexFunc(entries, func(e certs.RevokedEntry) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) })
+	i := slices.IndexFunc(entries, func(e certs.RevokedEntry) bool {
+		return slices.Equal(e.SerialDER, a.certificate.SerialDER)
+	})
 	switch {
 	case i < 0:
-		reason := pick(w, "reason", []certs.Reason{certs.KeyCompromise, certs.CessationOfOperation, certs.CertificateHold, certs.CertificateHold})
-		entries = append(entries, certs.RevokedEntry{SerialDER: a.certificate.SerialDER, Reason: reason, Revoked: now() - trust.Time(w.number("hours ago", 2)*hour)})
+		reason := pick(w, "reason", []certs.Reason{
+			certs.KeyCompromise,
+			certs.CessationOfOperation,
+			certs.CertificateHold,
+			certs.CertificateHold,
+		})
+		entries = append(entries, certs.RevokedEntry{
+			SerialDER: a.certificate.SerialDER,
+			Reason:    reason,
+			Revoked:   now() - trust.Time(w.number("hours ago", 2)*hour),
+		})
 	case entries[i].Reason == certs.CertificateHold:
 		entries[i].Reason = certs.RemoveFromCRL
 		entries[i].Revoked = now()
 	}
 	w.affected = p
-	p.crl = certs.CRLTemplate{Number: big.NewInt(int64(now())), ThisUpdate: now(), NextUpdate: now() + year, Entries: entries}
+	p.crl = certs.CRLTemplate{
+		Number:     big.NewInt(int64(now())),
+		ThisUpdate: now(),
+		NextUpdate: now() + year,
+		Entries:    entries,
+	}
 	published := p.crl
 	delta := w.chance("a delta CRL", 30)
 	published.Entries = where(entries, func(e certs.RevokedEntry) bool { return e.Reason != certs.RemoveFromCRL })
@@ -386,14 +437,26 @@ func (w *world) crl() bool {
 	}
 	var stated []*model.Fact
 	for _, e := range entries {
-		i := slices.IndexFunc(p.anchors, func(a *anchor) bool { return slices.Equal(e.SerialDER, a.certificate.SerialDER) })
+		i := slices.IndexFunc(p.anchors, func(a *anchor) bool {
+			return slices.Equal(e.SerialDER, a.certificate.SerialDER)
+		})
 		stated = append(stated, w.state(p, model.CRL, p.anchors[i].keyName(), crlStatuses[e.Reason], e.Revoked))
 		w.notef("the CA states: %s", describe(stated[len(stated)-1]))
 	}
 	n := pick(w, "node", running(p.nodes))
-	r := w.write(n, request{route: "POST /v1/crls", token: p.authorities[0].Token, mediaType: api.CRLType, body: p.CA.CRL(published)}, nil)
+	r := w.write(n, request{
+		route:     "POST /v1/crls",
+		token:     p.authorities[0].Token,
+		mediaType: api.CRLType,
+		body:      p.CA.CRL(published),
+	}, nil)
 	for _, f := range w.truth.Facts() {
-		if r.ok() && !delta && f.Kind == model.CRL && f.Province == p.name() && !p.oldEpoch && !slices.Contains(stated, f) {
+		if r.ok() &&
+			!delta &&
+			f.Kind == model.CRL &&
+			f.Province == p.name() &&
+			!p.oldEpoch &&
+			!slices.Contains(stated, f) {
 			w.truth.Restate(f, int64(now())) // this CRL repeats or replaces what was lost
 		}
 	}

@@ -72,8 +72,13 @@ func (t *table) Read(_ context.Context, _ time.Time, each func(*rows.Row) error)
 
 // fitsTable reports whether l can have a row, and a connector can run now. A file that shows a licence is in that licence's row.
 func (l *licence) fitsTable() bool {
-	return l.authority().Operated && l.drafts < maxEvents-3 && l.home().list().ApprovalAbove == 0 && len(running(l.home().nodes)) > 0 &&
-		l.shows == nil && !l.byNumber && l.forms[0].format != pdfTwoKeys
+	return l.authority().Operated &&
+		l.drafts < maxEvents-3 &&
+		l.home().list().ApprovalAbove == 0 &&
+		len(running(l.home().nodes)) > 0 &&
+		l.shows == nil &&
+		!l.byNumber &&
+		l.forms[0].format != pdfTwoKeys
 }
 
 // replaces reports whether a row supersedes the lower versions of its licence.
@@ -117,7 +122,12 @@ func (w *world) changeTable(l *licence) {
 	l.tabled = true
 	a := l.authority()
 	if a.table == nil {
-		a.table = &table{rows: map[*licence]model.Row{}, seen: map[*licence]bool{}, read: map[*licence][]model.Row{}, causes: map[*model.Fact]int64{}}
+		a.table = &table{
+			rows:   map[*licence]model.Row{},
+			seen:   map[*licence]bool{},
+			read:   map[*licence][]model.Row{},
+			causes: map[*model.Fact]int64{},
+		}
 	}
 	t := a.table
 	dir := filepath.Join(a.home.dir, "sync-"+a.ID)
@@ -153,7 +163,10 @@ func (w *world) changeTable(l *licence) {
 		case n < 32:
 			loseState()
 		default:
-			write(pick(w, "word", []string{"valid", "valid", "valid", "valid", "suspended", "suspended", "suspended", "revoked", "gibberish"}))
+			write(pick(w, "word", []string{
+				"valid", "valid", "valid", "valid", "suspended", "suspended", "suspended", "revoked",
+				"gibberish",
+			}))
 		}
 	}
 	steps := []func(){change, change, change}
@@ -257,7 +270,14 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 			continue // the copy for a local name, which the endpoints check, or the event that only fixes a subject
 		}
 		l := named[0]
-		f := model.Fact{Kind: model.Event, Province: l.home().name(), About: l.truth.Licence, Status: e.Status, Since: int64(*e.Effective), Expires: int64(e.Expires)}
+		f := model.Fact{
+			Kind:     model.Event,
+			Province: l.home().name(),
+			About:    l.truth.Licence,
+			Status:   e.Status,
+			Since:    int64(*e.Effective),
+			Expires:  int64(e.Expires),
+		}
 		about := l
 		if e.Kind == "affirmation" {
 			f.Kind = model.Affirmation
@@ -287,7 +307,10 @@ func (t tap) RoundTrip(r *http.Request) (*http.Response, error) {
 		if answer.refused() {
 			t.truth.Drop(f)
 		} else if answer.ok() {
-			t.logged(t.node, &draft{licence: licences[i]}, f, api.Position{Position: receipt.Position, Index: indexes[i]}, false)
+			t.logged(t.node, &draft{licence: licences[i]}, f, api.Position{
+				Position: receipt.Position,
+				Index:    indexes[i],
+			}, false)
 		}
 	}
 	if (!answer.ok() && !answer.refused()) || t.chance("crash after", 15) {

@@ -20,7 +20,9 @@ func TestRecoveryUsesEveryCopy(t *testing.T) {
 			revoke()
 			w.newEpochAndRestore(p, p.backups[0])
 		},
-		"only the mirrors have it": func(w *world, p *province, revoke func()) { w.restoreBehindMirror(p.backups[0], revoke) },
+		"only the mirrors have it": func(w *world, p *province, revoke func()) {
+			w.restoreBehindMirror(p.backups[0], revoke)
+		},
 		"stolen keys": func(w *world, p *province, revoke func()) {
 			old := p.backups[0]
 			revoke()
@@ -64,7 +66,13 @@ func (w *world) loseRevocation(history func(w *world, p *province, revoke func()
 	w.heal()
 	history(w, p, func() {
 		d := &draft{by: l.authority(), licence: l, name: l.name(false)}
-		f := w.truth.State(model.Fact{Kind: model.Event, Province: p.name(), About: l.truth.Licence, Status: "revoked", Since: int64(now())})
+		f := w.truth.State(model.Fact{
+			Kind:     model.Event,
+			Province: p.name(),
+			About:    l.truth.Licence,
+			Status:   "revoked",
+			Since:    int64(now()),
+		})
 		d.fact = *f
 		w.calm = false
 		q := request{route: "POST /v1/status-batches", token: d.by.Token, body: d.json(label(f))}

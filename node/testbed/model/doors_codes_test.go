@@ -18,7 +18,10 @@ func (v *visit) showCode() string {
 	if p.store == nil {
 		return start + strings.Repeat("0", licencestore.CodeDigits)
 	}
-	return must(p.store.NewCode(licencestore.CodeRequest{Start: start, Identifiers: []string{v.licence.identifier}})).Code
+	return must(p.store.NewCode(licencestore.CodeRequest{
+		Start:       start,
+		Identifiers: []string{v.licence.identifier},
+	})).Code
 }
 
 // askCode presents a live code in the name of an office. Of a receipt it reads the result that is signed.
@@ -62,7 +65,10 @@ func askByQRCode(v *visit) {
 		}
 	}
 	data := object{"qrcode": v.showCode(), "useCause": "测试"}
-	v.send(request{route: "POST " + path.Join("/", v.route), body: object{"head": object{"accessToken": v.node.home.requesterToken}, "data": data}}, &out)
+	v.send(request{
+		route: "POST " + path.Join("/", v.route),
+		body:  object{"head": object{"accessToken": v.node.home.requesterToken}, "data": data},
+	}, &out)
 	v.detail += " " + out.Head.Message
 	switch out.Head.Status {
 	case "0":

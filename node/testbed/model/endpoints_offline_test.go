@@ -59,7 +59,10 @@ type feedPage struct {
 }
 
 func (v *visit) feedPage(after string) (page feedPage, ok bool) {
-	q := request{route: strings.Replace(v.route, "{province}", v.licence.home().name(), 1) + "?after=" + after, token: v.node.home.operatorToken}
+	q := request{
+		route: strings.Replace(v.route, "{province}", v.licence.home().name(), 1) + "?after=" + after,
+		token: v.node.home.operatorToken,
+	}
 	return page, v.send(q, &page).ok()
 }
 
@@ -129,9 +132,12 @@ func (v *visit) judgeBy(f form, content []byte, read reading) {
 func askPack(v *visit) {
 	f := v.choose(v.licence.forms)
 	// A phone has no subject keys, and a pack does not say what has happened to a certificate.
-	v.excused = v.Scope >= model.Sealed || v.licence.localNumber != "" || slices.ContainsFunc(v.truth.Facts(), func(f *model.Fact) bool {
-		return (f.About == v.licence.anchor.id || f.About == v.licence.truth.Key) && f.Kind.Record() == model.StatusLog
-	})
+	v.excused = v.Scope >= model.Sealed ||
+		v.licence.localNumber != "" ||
+		slices.ContainsFunc(v.truth.Facts(), func(f *model.Fact) bool {
+			return (f.About == v.licence.anchor.id || f.About == v.licence.truth.Key) &&
+				f.Kind.Record() == model.StatusLog
+		})
 	// Nor does it have dates, so it refers to a node for a licence that ends while the pack may be in use.
 	lastUse := int64(now()) + maxHeadAge + int64(v.National().Policy.Clocks.Grace) + hour
 	v.excused = v.excused || v.truth.Healed(v.node.truth, v.licence.truth, model.Status, lastUse)&model.Invalid != 0
@@ -149,7 +155,11 @@ func askPack(v *visit) {
 		verified, err := packtest.Open(r.body)
 		received := now()
 		return func(credential string) *verdict.Verdict {
-			return must(verified.Judge(verdict.Request{Credential: credential}, pack.Clock{Now: now(), Received: received, Latest: now()}))
+			return must(verified.Judge(verdict.Request{Credential: credential}, pack.Clock{
+				Now:      now(),
+				Received: received,
+				Latest:   now(),
+			}))
 		}, err
 	})
 }

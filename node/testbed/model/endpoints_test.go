@@ -55,21 +55,92 @@ func (s site) has(n *member) bool { return s == everywhere || (s == mirrorsOnly)
 
 var endpoints = []*endpoint{
 	{name: "verify", routes: []string{"POST /v1/verify"}, scope: model.Verdict, at: everywhere, ask: askVerify},
-	{name: "batch", routes: []string{"POST /v1/verify/batch"}, scope: model.Verdict, serves: coded, at: everywhere, ask: askBatch},
-	{name: "status look-up", routes: []string{"GET /v1/credentials/status", "POST /v1/credentials/status"}, at: everywhere, ask: askStatus},
+	{
+		name:   "batch",
+		routes: []string{"POST /v1/verify/batch"},
+		scope:  model.Verdict,
+		serves: coded,
+		at:     everywhere,
+		ask:    askBatch,
+	},
+	{
+		name:   "status look-up",
+		routes: []string{"GET /v1/credentials/status", "POST /v1/credentials/status"},
+		at:     everywhere,
+		ask:    askStatus,
+	},
 	{name: "receipt", routes: []string{"POST /v1/verify/receipt"}, scope: model.Verdict, ask: askReceipt},
-	{name: "verify, with a holder", routes: []string{"POST /v1/verify"}, scope: model.Verdict, serves: always, at: everywhere, ask: askDemand},
-	{name: "page", routes: []string{"POST /v1/verify/pages/{number}"}, scope: model.Verdict, at: everywhere, ask: askPage},
-	{name: "verifyfile", routes: []string{"verifyfile", "/certshare/verifyfile"}, scope: model.Verdict, ask: askVerifyFile},
-	{name: "verifyinfo", routes: []string{"verifyinfo", "/certshare/verifycertinfo"}, source: homeState, serves: stored, ask: askVerifyInfo},
-	{name: "queries", routes: []string{"POST /v1/queries"}, source: homeState, serves: stored, at: everywhere, ask: askQuery},
-	{name: "live code", routes: []string{"POST /v1/verify", "POST /v1/verify/receipt"}, source: homeState, serves: stored, at: everywhere, ask: askCode},
-	{name: "live code, old clients", routes: []string{"/certshare/querycertinfobyqrcode", "/certshare/getdatebyqrcode", "verifyqrcode.do"}, source: homeState, serves: stored, ask: askByQRCode},
-	{name: "identity check", routes: []string{"POST /v1/identity-checks"}, source: homeState, neverInvalid: true, serves: stored, at: everywhere, ask: askIdentity},
+	{
+		name:   "verify, with a holder",
+		routes: []string{"POST /v1/verify"},
+		scope:  model.Verdict,
+		serves: always,
+		at:     everywhere,
+		ask:    askDemand,
+	},
+	{
+		name:   "page",
+		routes: []string{"POST /v1/verify/pages/{number}"},
+		scope:  model.Verdict,
+		at:     everywhere,
+		ask:    askPage,
+	},
+	{
+		name:   "verifyfile",
+		routes: []string{"verifyfile", "/certshare/verifyfile"},
+		scope:  model.Verdict,
+		ask:    askVerifyFile,
+	},
+	{
+		name:   "verifyinfo",
+		routes: []string{"verifyinfo", "/certshare/verifycertinfo"},
+		source: homeState,
+		serves: stored,
+		ask:    askVerifyInfo,
+	},
+	{
+		name:   "queries",
+		routes: []string{"POST /v1/queries"},
+		source: homeState,
+		serves: stored,
+		at:     everywhere,
+		ask:    askQuery,
+	},
+	{
+		name:   "live code",
+		routes: []string{"POST /v1/verify", "POST /v1/verify/receipt"},
+		source: homeState,
+		serves: stored,
+		at:     everywhere,
+		ask:    askCode,
+	},
+	{
+		name:   "live code, old clients",
+		routes: []string{"/certshare/querycertinfobyqrcode", "/certshare/getdatebyqrcode", "verifyqrcode.do"},
+		source: homeState,
+		serves: stored,
+		ask:    askByQRCode,
+	},
+	{
+		name:         "identity check",
+		routes:       []string{"POST /v1/identity-checks"},
+		source:       homeState,
+		neverInvalid: true,
+		serves:       stored,
+		at:           everywhere,
+		ask:          askIdentity,
+	},
 	{name: "history", routes: []string{"POST /v1/credentials/history"}, serves: inConsole, ask: askHistory},
 	{name: "own batches", routes: []string{"GET /v1/authority/batches"}, serves: atHome, ask: askOwnBatches},
 	{name: "feed", routes: []string{"GET /v1/feed/{province}"}, at: everywhere, ask: askFeed},
-	{name: "offline pack", routes: []string{"POST /v1/offline-pack"}, scope: model.Verdict, source: dated, neverInvalid: true, ask: askPack},
+	{
+		name:         "offline pack",
+		routes:       []string{"POST /v1/offline-pack"},
+		scope:        model.Verdict,
+		source:       dated,
+		neverInvalid: true,
+		ask:          askPack,
+	},
 	{name: "mirror's folder", routes: []string{folderRoute}, scope: model.Verdict, at: mirrorsOnly, ask: askFolder},
 }
 
@@ -152,7 +223,12 @@ func (w *world) visitAll(l *licence, endpoints []*endpoint, turn int) (all []*vi
 			}
 			v := &visit{world: w, endpoint: d, node: n, licence: l, turn: turn + i + j}
 			v.route = d.routes[v.turn/3%len(d.routes)]
-			v.Statement = model.Statement{Endpoint: d.name, Scope: d.scope, Says: model.Unknown, Live: d.source == ownState || (d.source == homeState && atHome(n, l) && n.mirror == nil)}
+			v.Statement = model.Statement{
+				Endpoint: d.name,
+				Scope:    d.scope,
+				Says:     model.Unknown,
+				Live:     d.source == ownState || (d.source == homeState && atHome(n, l) && n.mirror == nil),
+			}
 			all = append(all, v)
 			group.Go(func() { d.ask(v) })
 		}
@@ -166,7 +242,9 @@ func (v *visit) cases() (names []string) {
 	l := v.licence
 	var end int64
 	var renewed bool
-	for _, e := range where(l.events, func(e loggedEvent) bool { return e.fact.Status == "valid" && e.fact.Expires != 0 }) {
+	for _, e := range where(l.events, func(e loggedEvent) bool {
+		return e.fact.Status == "valid" && e.fact.Expires != 0
+	}) {
 		end, renewed = e.fact.Expires, end != 0 && end < int64(now()) && e.fact.Expires > end
 	}
 	for name, applies := range map[string]bool{
@@ -291,14 +369,21 @@ func askVerify(v *visit) {
 
 func askPage(v *visit) {
 	var out struct{ Verdict judgement }
-	if v.send(request{route: "POST /v1/verify/pages/1", body: v.choose(v.licence.forms).data, mediaType: "application/octet-stream"}, &out).ok() {
+	if v.send(request{
+		route:     "POST /v1/verify/pages/1",
+		body:      v.choose(v.licence.forms).data,
+		mediaType: "application/octet-stream",
+	}, &out).ok() {
 		v.hear(out.Verdict)
 	}
 }
 
 func askBatch(v *visit) {
 	var line struct{ Verdict judgement }
-	if v.send(request{body: slices.Concat(v.choose(v.licence.codes()).data, []byte("\n")), mediaType: "text/plain"}, &line).ok() {
+	if v.send(request{
+		body:      slices.Concat(v.choose(v.licence.codes()).data, []byte("\n")),
+		mediaType: "text/plain",
+	}, &line).ok() {
 		v.hear(line.Verdict)
 	}
 }
@@ -331,7 +416,10 @@ func (v *visit) share(national, certShare object) string {
 		Head struct{ Message string }
 		Data struct{ Result, Message string }
 	}
-	v.send(request{route: route, body: object{"head": object{"accessToken": v.node.home.requesterToken}, "data": data}}, &out)
+	v.send(request{
+		route: route,
+		body:  object{"head": object{"accessToken": v.node.home.requesterToken}, "data": data},
+	}, &out)
 	v.detail += " " + out.Head.Message + " " + out.Data.Message
 	return out.Data.Result
 }
@@ -358,7 +446,12 @@ func askVerifyInfo(v *visit) {
 
 func askQuery(v *visit) {
 	v.detail = []string{"status", "compare", "info", "status", "copy"}[v.turn%5]
-	q := object{"operation": v.detail, "identifier": v.licence.identifier, "province": v.licence.home().Code, "purpose": "测试"}
+	q := object{
+		"operation":  v.detail,
+		"identifier": v.licence.identifier,
+		"province":   v.licence.home().Code,
+		"purpose":    "测试",
+	}
 	if v.detail == "compare" {
 		q["fields"] = object{"certificateHolderName": v.licence.holder}
 	}
@@ -390,7 +483,10 @@ func askIdentity(v *visit) {
 		name = "\u202d" + name + "\ufe00"
 		number = number[:6] + number[8:17]
 	}
-	v.send(request{token: v.node.home.requesterToken, body: object{"province": l.home().Code, "name": name, "number": number, "purpose": "测试"}}, &a)
+	v.send(request{
+		token: v.node.home.requesterToken,
+		body:  object{"province": l.home().Code, "name": name, "number": number, "purpose": "测试"},
+	}, &a)
 	v.detail += fmt.Sprint(a.Outcome, " ", a.Reason, " ", a.Match)
 	switch a.Match {
 	case "same":

@@ -21,7 +21,14 @@ import (
 const election = 2500 * time.Millisecond
 
 func (w *world) wait() bool {
-	time.Sleep(pick(w, "pause", []time.Duration{time.Second, time.Second, election, election, 6 * time.Second, 12 * time.Second}))
+	time.Sleep(pick(w, "pause", []time.Duration{
+		time.Second,
+		time.Second,
+		election,
+		election,
+		6 * time.Second,
+		12 * time.Second,
+	}))
 	return true
 }
 
@@ -110,7 +117,9 @@ func (w *world) loseSubjectKeys() bool {
 	w.isolate(n)
 	w.start(n)
 	time.Sleep(election)
-	for _, l := range where(w.licences, func(l *licence) bool { return (l.identifier != "" || l.truth.File) && len(l.events) > 0 }) {
+	for _, l := range where(w.licences, func(l *licence) bool {
+		return (l.identifier != "" || l.truth.File) && len(l.events) > 0
+	}) {
 		w.ask(l, cheapEndpoints)
 	}
 	return true

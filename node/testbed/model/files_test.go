@@ -21,7 +21,12 @@ const extendedPDF = "extended PDF"
 func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 	l := w.newLicence(a, now(), false, false)
 	seal := func(f pdfbuild.File, by *anchor) pdfbuild.File {
-		value := ofdtest.Value{Form: ofdtest.V4, Signer: ofdtest.Holder{Certificate: by.certificate, Key: by.key}, Seal: l.seal(by), Time: trust.Time(l.truth.Issued)}
+		value := ofdtest.Value{
+			Form:   ofdtest.V4,
+			Signer: ofdtest.Holder{Certificate: by.certificate, Key: by.key},
+			Seal:   l.seal(by),
+			Time:   trust.Time(l.truth.Issued),
+		}
 		return pdftest.Seal(w.rapid, f, pdftest.Signing{Value: value})
 	}
 	file := seal(pdfbuild.New(pdfbuild.Page{Lines: []string{l.truth.Licence}}), a)
@@ -34,7 +39,12 @@ func (w *world) newPDF(a *anchor, twoKeys bool) *licence {
 	from, to := pdftest.Gap(data)
 	l.truth.File = true
 	l.signed = sm3.Sum(data[:from], data[to:])
-	l.forms = []form{{format, data}, {format, data}, {extendedPDF, slices.Concat(data, []byte("%later\n"))}, {format, data}}
+	l.forms = []form{
+		{format, data},
+		{format, data},
+		{extendedPDF, slices.Concat(data, []byte("%later\n"))},
+		{format, data},
+	}
 	l.forms = append(l.forms, form{pdfStranger, seal(file, w.stranger(l)).Data})
 	w.notef("%s, as %s", l, format)
 	w.touch(l)
@@ -55,7 +65,9 @@ func (w *world) issuePDFUnder(a *anchor) bool {
 
 // somePDF returns and touches a PDF whose cluster is running, or returns nil.
 func (w *world) somePDF() *licence {
-	l := w.someLicence(func(l *licence) bool { return l.truth.File && l.drafts < maxEvents && len(running(l.home().nodes)) > 0 })
+	l := w.someLicence(func(l *licence) bool {
+		return l.truth.File && l.drafts < maxEvents && len(running(l.home().nodes)) > 0
+	})
 	if l != nil {
 		w.touch(l)
 	}

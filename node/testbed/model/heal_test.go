@@ -103,7 +103,11 @@ func (w *world) giveUpTruncatedLeaves(n *member) {
 		w.truth.Lose(f)
 	}
 	w.outcomes.add("operations", "give up the leaves that an epoch truncated", "run")
-	w.write(n, request{route: "POST /v1/cluster/give-up", token: n.home.operatorToken, body: object{"province": n.home.Code}}, nil)
+	w.write(n, request{
+		route: "POST /v1/cluster/give-up",
+		token: n.home.operatorToken,
+		body:  object{"province": n.home.Code},
+	}, nil)
 }
 
 // disagreement returns what keeps the provinces from agreeing, and does what their operators would do about it.
@@ -120,12 +124,18 @@ func (w *world) disagreement(admitted []*province, logs map[*province]api.LogSta
 			case s.National == nil || s.National.Digest != w.National().Digest:
 				w.sendNational(n)
 				why = n.name + " lacks the national list"
-			case own.ListDigest != p.list().Digest && (s.Recovering == "" || own.List == 0 || own.Epoch != p.list().Epoch):
+			case own.ListDigest != p.list().Digest &&
+				(s.Recovering == "" || own.List == 0 || own.Epoch != p.list().Epoch):
 				w.sendList(n)
 				why = n.name + " lacks its trust list"
 			case s.Recovering != "":
-				if out := w.outcast(); out != nil && strings.Contains(s.Recovering, out.name()) { // the others have all that it had
-					w.write(n, request{route: "POST /v1/cluster/give-up", token: p.operatorToken, body: object{"province": out.Code}}, nil)
+				// the others have all that it had
+				if out := w.outcast(); out != nil && strings.Contains(s.Recovering, out.name()) {
+					w.write(n, request{
+						route: "POST /v1/cluster/give-up",
+						token: p.operatorToken,
+						body:  object{"province": out.Code},
+					}, nil)
 				}
 				if strings.Contains(s.Recovering, "give-up "+p.name()) {
 					w.giveUpTruncatedLeaves(n)
@@ -231,10 +241,12 @@ func (w *world) expect(l *licence) {
 			if !h.EventsOnly {
 				want = w.truth.WhenOverdue(l.truth, want, int64(now()))
 			}
-			if h.Scope != model.Status { // a maker with an overdue heartbeat may not have sent the report of a lost seal; only some forms have one
+			// a maker with an overdue heartbeat may not have sent the report of a lost seal; only some forms have one
+			if h.Scope != model.Status {
 				want |= w.truth.WhenOverdue(model.Credential{Authority: maker.Code}, want, int64(now()))
 			}
-			refused := h.endpoint.source == homeState && !w.entry(l.home()).MayGrant(l.authority().ownType) // its events no longer bind the store
+			// its events no longer bind the store
+			refused := h.endpoint.source == homeState && !w.entry(l.home()).MayGrant(l.authority().ownType)
 			if (h.endpoint.neverInvalid && want&model.Invalid != 0) || refused || h.excused {
 				want |= model.Unknown
 			}

@@ -32,7 +32,10 @@ func (w *World) overdueInterval(c Credential, t int64) *Fact {
 // A document that is older than c cannot have missed its revocation.
 func (w *World) hidesOverdue(n *Node, c Credential, s Statement) bool {
 	f := w.overdueInterval(c, s.AsOf)
-	return f != nil && s.Says == Valid && !s.EventsOnly && ((s.Live && n.knows[f]) || (f.AcknowledgedBefore(s.AsOf) && c.Issued < s.AsOf))
+	return f != nil &&
+		s.Says == Valid &&
+		!s.EventsOnly &&
+		((s.Live && n.knows[f]) || (f.AcknowledgedBefore(s.AsOf) && c.Issued < s.AsOf))
 }
 
 // WhenOverdue returns what becomes of the answers that Healed gives about c if its authority's heartbeat is overdue now. Nothing is valid, and a
@@ -41,7 +44,9 @@ func (w *World) WhenOverdue(c Credential, healed Answer, now int64) Answer {
 	if w.overdueInterval(c, now) == nil {
 		return healed
 	}
-	if slices.ContainsFunc(w.facts, func(f *Fact) bool { return (f.About == c.Licence || f.About == c.Shows) && f.Status == "suspended" }) {
+	if slices.ContainsFunc(w.facts, func(f *Fact) bool {
+		return (f.About == c.Licence || f.About == c.Shows) && f.Status == "suspended"
+	}) {
 		healed |= Unknown
 	}
 	return worst(healed, Unknown)

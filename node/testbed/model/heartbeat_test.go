@@ -75,7 +75,14 @@ func (w *world) heartbeat(a *authority) {
 	if !w.call(n, request{route: "GET /v1/authority", token: a.Token}, &profile).ok() {
 		return
 	}
-	sign := api.IssuerHeartbeat{Version: api.HeartbeatVersion, Province: a.home.Code, Authority: a.Code, Generation: profile.Generation, Time: now(), Batch: profile.LastBatch}
+	sign := api.IssuerHeartbeat{
+		Version:    api.HeartbeatVersion,
+		Province:   a.home.Code,
+		Authority:  a.Code,
+		Generation: profile.Generation,
+		Time:       now(),
+		Batch:      profile.LastBatch,
+	}
 	q := request{route: "POST /v1/issuer-heartbeats", token: a.Token, body: sign}
 	if !a.Operated {
 		q.mediaType = api.EnvelopeType

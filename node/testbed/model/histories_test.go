@@ -68,11 +68,14 @@ func TestModel(t *testing.T) {
 	for _, d := range endpoints {
 		for _, route := range d.routes {
 			route = d.name + ": " + route
-			if *totalSteps**allEndpoints >= 100*100 && counts.counts[[3]string{"routes of endpoints", route, "valid"}] == 0 {
+			if *totalSteps**allEndpoints >= 100*100 &&
+				counts.counts[[3]string{"routes of endpoints", route, "valid"}] == 0 {
 				t.Errorf("%s has never said valid, so nothing about it was checked", route)
 			}
 		}
-		if d.at != nodesOnly && *totalSteps**allEndpoints >= 100*100 && counts.counts[[3]string{"endpoints of mirrors", d.name, "valid"}] == 0 {
+		if d.at != nodesOnly &&
+			*totalSteps**allEndpoints >= 100*100 &&
+			counts.counts[[3]string{"endpoints of mirrors", d.name, "valid"}] == 0 {
 			t.Errorf("%s has never said valid at a mirror", d.name)
 		}
 		takesPDF := d.scope == model.Verdict && d.serves == nil && !d.neverInvalid
@@ -145,9 +148,19 @@ func (w *world) loseDecisions() {
 	}
 
 	d := &draft{by: l.authority(), licence: l, name: l.name(true)}
-	d.fact = model.Fact{Kind: model.Event, Province: p.name(), About: l.truth.Licence, Status: "revoked", Since: int64(now())}
+	d.fact = model.Fact{
+		Kind:     model.Event,
+		Province: p.name(),
+		About:    l.truth.Licence,
+		Status:   "revoked",
+		Since:    int64(now()),
+	}
 	proposed := w.propose(p.nodes[0], d, w.truth.State(d.fact))
-	officer("POST /v1/objections", object{"identifier": l.identifier, "item": "certificateHolderName", "ground": "测试"}, &objection)
+	officer("POST /v1/objections", object{
+		"identifier": l.identifier,
+		"item":       "certificateHolderName",
+		"ground":     "测试",
+	}, &objection)
 	step(api.ObjectionAccepted, true)
 	p.backups = nil
 	heal() // makes a backup

@@ -45,7 +45,12 @@ func (w *world) shareCertificate() bool {
 	p.NewAnchors = nil
 	for i := range pair {
 		of := p.authorities[(first+i)%len(p.authorities)]
-		pair[i] = &anchor{id: fmt.Sprintf("%s.%d", of.ID, len(w.history)), authority: of, key: key, certificate: certificate}
+		pair[i] = &anchor{
+			id:          fmt.Sprintf("%s.%d", of.ID, len(w.history)),
+			authority:   of,
+			key:         key,
+			certificate: certificate,
+		}
 		p.anchors = append(p.anchors, pair[i])
 		p.NewAnchors = append(p.NewAnchors, w.entryOf(pair[i], now()))
 	}
@@ -73,7 +78,9 @@ const (
 // stranger returns a signer that is not the issuer of l: another listed authority, or a self-made certificate in the issuer's name.
 func (w *world) stranger(l *licence) *anchor {
 	if w.chance("listed", 50) {
-		return pick(w, "authority", where(l.home().authorities, func(a *authority) bool { return a != l.authority() })).spare
+		return pick(w, "authority", where(l.home().authorities, func(a *authority) bool {
+			return a != l.authority()
+		})).spare
 	}
 	key := trusttest.NewKey()
 	return &anchor{id: "stranger", key: key, certificate: selfMade("stranger", l.authority().Code, key)}

@@ -260,7 +260,8 @@ func (w *World) Check(n *Node, c Credential, statements []Statement, now int64) 
 		}
 		needed, explained := w.explain(n, c, s, now)
 		if !explained {
-			return fmt.Errorf("%s says %s; by all that it must know, the answer is %s", s.Endpoint, s.Says, w.answers(n, c, s, now))
+			return fmt.Errorf("%s says %s; by all that it must know, the answer is %s",
+				s.Endpoint, s.Says, w.answers(n, c, s, now))
 		}
 		if s.Live {
 			proven = append(proven, needed...)

@@ -62,8 +62,12 @@ func TestWhatANodeMustKnow(t *testing.T) {
 			}
 			return s.foreign, says(Valid)
 		}},
-		{"a head of the same second", "", func(s scene) (*Node, Statement) { return s.foreign, Statement{Says: Valid, AsOf: acknowledged} }},
-		{"a later head", "says valid", func(s scene) (*Node, Statement) { return s.foreign, Statement{Says: Valid, AsOf: acknowledged + 1} }},
+		{"a head of the same second", "", func(s scene) (*Node, Statement) {
+			return s.foreign, Statement{Says: Valid, AsOf: acknowledged}
+		}},
+		{"a later head", "says valid", func(s scene) (*Node, Statement) {
+			return s.foreign, Statement{Says: Valid, AsOf: acknowledged + 1}
+		}},
 		{"a restore loses what is unpublished", "", func(s scene) (*Node, Statement) {
 			s.Restore(home, Knowledge{})
 			return s.own, says(Valid)
@@ -101,7 +105,12 @@ func TestWhatANodeMustKnow(t *testing.T) {
 		}},
 	} {
 		w := new(World)
-		s := scene{w, w.AddNode(home), w.AddNode("440000"), w.State(Fact{Kind: Event, Province: home, About: c.Licence, Status: "revoked", Since: 1})}
+		s := scene{
+			w,
+			w.AddNode(home),
+			w.AddNode("440000"),
+			w.State(Fact{Kind: Event, Province: home, About: c.Licence, Status: "revoked", Since: 1}),
+		}
 		w.Acknowledge(s.revocation, home, acknowledged)
 		n, statement := row.last(s)
 		err := w.Check(n, c, []Statement{statement}, now)
@@ -134,7 +143,12 @@ func TestNames(t *testing.T) {
 		want  Answer
 	}{
 		{"a new version", old, []*Fact{next}, Invalid},
-		{"an old version is revoked", Credential{Licence: next.About}, []*Fact{next, event(old.Licence, "revoked")}, Valid},
+		{
+			"an old version is revoked",
+			Credential{Licence: next.About},
+			[]*Fact{next, event(old.Licence, "revoked")},
+			Valid,
+		},
 		{"a linked file", file, []*Fact{link, next}, Invalid},
 		{"a file without its link", file, []*Fact{next}, Valid},
 		{"a file's revocation", old, []*Fact{{About: file.Licence, Status: "revoked", PassesTo: old.Licence}}, Invalid},

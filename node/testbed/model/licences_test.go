@@ -170,14 +170,24 @@ func (l *licence) code(handle trusttest.Handle) []byte {
 func (l *licence) seal(a *anchor) []byte {
 	maker := l.home().sealMaker
 	issued := trust.Time(l.truth.Issued)
-	info := ofdbuild.SealInfo{Version: 4, ID: sealID, Name: a.id, Signers: [][]byte{a.certificate.Raw}, Created: issued, From: issued, Until: issued + year}
+	info := ofdbuild.SealInfo{
+		Version: 4,
+		ID:      sealID,
+		Name:    a.id,
+		Signers: [][]byte{a.certificate.Raw},
+		Created: issued,
+		From:    issued,
+		Until:   issued + year,
+	}
 	return must(ofdbuild.Sign(info.DER(), maker.Key, maker.Certificate.Raw))
 }
 
 // sealed returns the OFD file of l.
 func (l *licence) sealed() ofdbuild.Files {
 	a := l.anchor
-	metadata := []string{"证照标识", l.identifier, "证照名称", "居民身份证", "持证主体", l.holder, "持证主体代码", l.number}
+	metadata := []string{
+		"证照标识", l.identifier, "证照名称", "居民身份证", "持证主体", l.holder, "持证主体代码", l.number,
+	}
 	if l.localNumber != "" {
 		metadata = append(metadata, "证照编号", l.localNumber)
 	}

@@ -45,9 +45,19 @@ func (w *world) loseEventDuringSuspension() {
 		return 1
 	})
 	d := &draft{by: l.authority(), licence: l, name: l.name(false)}
-	f := w.truth.State(model.Fact{Kind: model.Event, Province: home.name(), About: l.truth.Licence, Status: "suspended", Since: int64(now())})
+	f := w.truth.State(model.Fact{
+		Kind:     model.Event,
+		Province: home.name(),
+		About:    l.truth.Licence,
+		Status:   "suspended",
+		Since:    int64(now()),
+	})
 	d.fact = *f
-	r := w.write(home.nodes[0], request{route: "POST /v1/status-batches", token: d.by.Token, body: d.json(label(f))}, nil)
+	r := w.write(home.nodes[0], request{
+		route: "POST /v1/status-batches",
+		token: d.by.Token,
+		body:  d.json(label(f)),
+	}, nil)
 	if !r.ok() {
 		w.failf("the event is refused: %s %s", r, r.problem.Detail)
 	}
@@ -60,7 +70,9 @@ func (w *world) loseEventDuringSuspension() {
 	w.restoreFrom(home, home.backups[0])
 	heal()
 	visits := w.ask(l, endpoints)
-	if !slices.ContainsFunc(visits, func(v *visit) bool { return v.node.home == suspended && v.Says == model.Invalid }) {
+	if !slices.ContainsFunc(visits, func(v *visit) bool {
+		return v.node.home == suspended && v.Says == model.Invalid
+	}) {
 		w.failf("%s does not apply the lost event, so this history checks nothing:%v", suspended.Code, visits)
 	}
 	w.expect(l)

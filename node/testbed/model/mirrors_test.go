@@ -73,7 +73,13 @@ func admitMirror(cfg *config.Config, dir string, home *province, nodes []string)
 	cfg.Keys.Passphrase = node.Keys.Passphrase
 	cfg.Mirror.Home = nodes
 	cfg.Mirror.TokenFile = filepath.Join(dir, cfg.Node+".token")
-	token := must(access.Add(home.signer.Settings.Draft, access.Principal{Name: cfg.Node, Role: access.RoleMirror, Machine: true, Region: home.name(), SubjectKeys: true}))
+	token := must(access.Add(home.signer.Settings.Draft, access.Principal{
+		Name:        cfg.Node,
+		Role:        access.RoleMirror,
+		Machine:     true,
+		Region:      home.name(),
+		SubjectKeys: true,
+	}))
 	check(os.WriteFile(cfg.Mirror.TokenFile, []byte(token), 0o600))
 }
 
@@ -81,7 +87,11 @@ func (w *world) startMirror(n *member) {
 	if n.stop != nil {
 		return
 	}
-	opened, err := mirror.Open(mirror.Config{Settings: n.cfg, Logger: w.log.With("node", n.name), Environment: server.Environment{Network: n.host, KeyRounds: 1}})
+	opened, err := mirror.Open(mirror.Config{
+		Settings:    n.cfg,
+		Logger:      w.log.With("node", n.name),
+		Environment: server.Environment{Network: n.host, KeyRounds: 1},
+	})
 	if err != nil {
 		w.failf("%s does not start: %v", n.name, err)
 	}
@@ -212,7 +222,9 @@ func (w *world) restoreBehindMirror(b backup, write func()) {
 // lostDoubt returns the visit of a current mirror that says valid although a node that it follows has the status in doubt, or nil. The
 // model allows any node to forget a void event, but a mirror must get it from its upstream.
 func (w *world) lostDoubt(visits []*visit) *visit {
-	if !slices.ContainsFunc(visits, func(v *visit) bool { return v.inDoubt && slices.Contains(w.mirrors[0].home.nodes, v.node) }) {
+	if !slices.ContainsFunc(visits, func(v *visit) bool {
+		return v.inDoubt && slices.Contains(w.mirrors[0].home.nodes, v.node)
+	}) {
 		return nil
 	}
 	w.outcomes.add("endpoints of mirrors", "the upstream has a doubt", "checked")
@@ -227,7 +239,10 @@ func (w *world) lostDoubt(visits []*visit) *visit {
 // askFolder opens the folder of the running mirror, with the subject keys of the licence's province.
 func askFolder(v *visit) {
 	f := v.choose(v.licence.forms)
-	r, err := folder.Open(v.node.cfg.DataDir, folder.Config{Pin: v.Chain[0].Digest, SubjectKeys: keyring(v.licence.home().subjectKeys)})
+	r, err := folder.Open(v.node.cfg.DataDir, folder.Config{
+		Pin:         v.Chain[0].Digest,
+		SubjectKeys: keyring(v.licence.home().subjectKeys),
+	})
 	if err != nil {
 		v.detail += " " + err.Error()
 		return

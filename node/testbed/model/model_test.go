@@ -24,8 +24,12 @@ import (
 var (
 	only         = flag.String("only", "", "operations to use, separated by commas")
 	without      = flag.String("without", "", "operations to omit, separated by commas")
-	allEndpoints = flag.Int("all-endpoints", 100, "percentage of the steps after which all endpoints are asked; otherwise verify, batch and status look-up")
-	nodeLogs     = flag.Bool("logs", false, "print the history and the nodes' logs as they happen")
+	allEndpoints = flag.Int(
+		"all-endpoints",
+		100,
+		"percentage of the steps after which all endpoints are asked; otherwise verify, batch and status look-up",
+	)
+	nodeLogs = flag.Bool("logs", false, "print the history and the nodes' logs as they happen")
 )
 
 // An operation is one step of a history. run returns false if the state does not allow it.
@@ -112,7 +116,12 @@ func TestMain(m *testing.M) {
 
 // checkOnce makes each rapid.Check of t run one history, with a fixed seed.
 func checkOnce(t *testing.T) {
-	for name, value := range map[string]string{"rapid.checks": "1", "rapid.seed": "1", "rapid.nofailfile": "true", "rapid.shrinktime": "0s"} {
+	for name, value := range map[string]string{
+		"rapid.checks":     "1",
+		"rapid.seed":       "1",
+		"rapid.nofailfile": "true",
+		"rapid.shrinktime": "0s",
+	} {
 		before := flag.Lookup(name).Value.String()
 		t.Cleanup(func() { check(flag.Set(name, before)) })
 		check(flag.Set(name, value))
@@ -135,7 +144,8 @@ func runHistory(t *testing.T, counts *outcomes, seed uint64, steps int) {
 		// Goroutines and timers of the nodes are not deterministic, so a failure is reported as it happened instead of being shrunk.
 		w := &world{rapid: r, outcomes: counts, log: slog.New(slog.DiscardHandler)}
 		if failure := w.live(t, func() { w.run(steps) }); failure != nil {
-			t.Errorf("the history with -seed %d -length %d:\n%s\nfails at step %d of the run: %v", seed, steps, strings.Join(w.history, "\n"), counts.steps, failure)
+			t.Errorf("the history with -seed %d -length %d:\n%s\nfails at step %d of the run: %v",
+				seed, steps, strings.Join(w.history, "\n"), counts.steps, failure)
 		}
 	})
 }
@@ -210,7 +220,8 @@ func (w *world) run(steps int) {
 	var urn []operation
 	for i, o := range operations {
 		named := func(list string) bool { return slices.Contains(strings.Split(list, ","), o.name) }
-		if !named(*without) && (i < basicOperations || named(*only) || (*only == "" && w.chance("in this history", 67))) {
+		if !named(*without) &&
+			(i < basicOperations || named(*only) || (*only == "" && w.chance("in this history", 67))) {
 			urn = append(urn, slices.Repeat([]operation{o}, o.weight)...)
 		}
 	}
@@ -327,7 +338,9 @@ func (t *outcomes) add(table, row, outcome string) {
 func (t *outcomes) String() string {
 	var b strings.Builder
 	var last [3]string
-	for _, key := range slices.SortedFunc(maps.Keys(t.counts), func(x, y [3]string) int { return slices.Compare(x[:], y[:]) }) {
+	for _, key := range slices.SortedFunc(maps.Keys(t.counts), func(x, y [3]string) int {
+		return slices.Compare(x[:], y[:])
+	}) {
 		if key[0] != last[0] {
 			fmt.Fprintf(&b, "\n%s", key[0])
 		}

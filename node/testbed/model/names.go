@@ -7,7 +7,9 @@ import "slices"
 
 // reaches reports whether f is an event about the licence or file with this name, or implies one.
 func (f *Fact) reaches(name string) bool {
-	return (f.About == name && f.Kind == Event) || slices.Contains(f.Supersedes, name) || (name != "" && f.PassesTo == name)
+	return (f.About == name && f.Kind == Event) ||
+		slices.Contains(f.Supersedes, name) ||
+		(name != "" && f.PassesTo == name)
 }
 
 // eventsUnder returns the events that the facts state or imply under a name. A licence with a final status gets no implied event.

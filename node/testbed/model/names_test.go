@@ -115,7 +115,9 @@ func (w *world) linkFile() bool {
 
 // linked reports whether the log surely has an affirmation that names the licence of a file.
 func (w *world) linked(file *licence) bool {
-	return slices.ContainsFunc(w.truth.Facts(), func(f *model.Fact) bool { return f.About == file.truth.Licence && f.Links && !f.Open() })
+	return slices.ContainsFunc(w.truth.Facts(), func(f *model.Fact) bool {
+		return f.About == file.truth.Licence && f.Links && !f.Open()
+	})
 }
 
 // relate completes a draft about a licence with several names. It leaves out the statuses whose reach depends on earlier events: see

@@ -37,10 +37,15 @@ func judgeOutsider(c Credential, of *[kinds][]*Fact) Answer {
 // judgeUnanchored judges a credential whose anchor the reader lacks or rejects. Whether it finds evidence depends on the form.
 func judgeUnanchored(c Credential, status Answer, of *[kinds][]*Fact) Answer {
 	stated := func(k Kind) bool { return len(of[k]) > 0 }
-	barred := len(of[Standing]) > 0 && judgeAnchor(c, of[Standing], of[Compromise]) == Invalid // a rejected entry still speaks against its signer
+	// a rejected entry still speaks against its signer
+	barred := len(of[Standing]) > 0 && judgeAnchor(c, of[Standing], of[Compromise]) == Invalid
 	// The other anchor of a shared certificate may count, and then rule V7 applies.
 	barred = barred || (c.Shared && judgeProvince(c, of[Membership]) == Invalid)
-	if c.Forged || barred || status != Valid || lastIs(of[Completeness], "stated") || slices.ContainsFunc([]Kind{Certificate, Seal, SealByMaker, CRL, RootCRL}, stated) {
+	if c.Forged ||
+		barred ||
+		status != Valid ||
+		lastIs(of[Completeness], "stated") ||
+		slices.ContainsFunc([]Kind{Certificate, Seal, SealByMaker, CRL, RootCRL}, stated) {
 		return Unknown | Invalid
 	}
 	return Unknown

@@ -15,7 +15,13 @@ import (
 
 const notJoined = "530000"
 
-var outsiders = map[model.Outsider]string{model.Stranger: "stranger", model.Unenrolled: "unenrolled", model.Renewed: "renewed", model.Moved: "moved", model.Impostor: "impostor"}
+var outsiders = map[model.Outsider]string{
+	model.Stranger:   "stranger",
+	model.Unenrolled: "unenrolled",
+	model.Renewed:    "renewed",
+	model.Moved:      "moved",
+	model.Impostor:   "impostor",
+}
 
 // enrolled reports whether a listed authority issued l under an anchor, and so keeps its status.
 func (l *licence) enrolled() bool { return !l.truth.Forged && l.truth.Outsider == 0 }
@@ -29,7 +35,11 @@ func selfMade(name, code string, key *sm2sig.PrivateKey) *certs.Certificate {
 func (w *world) outsider() bool {
 	p := w.someProvince()
 	kind := model.Outsider(1 + w.number("outsider", len(outsiders)))
-	a := &anchor{id: fmt.Sprint(outsiders[kind], ".", len(w.history)), authority: pick(w, "authority", p.authorities), key: trusttest.NewKey()}
+	a := &anchor{
+		id:        fmt.Sprint(outsiders[kind], ".", len(w.history)),
+		authority: pick(w, "authority", p.authorities),
+		key:       trusttest.NewKey(),
+	}
 	region := p.name()
 	ca := p.CA
 	if kind == model.Stranger {
@@ -40,7 +50,12 @@ func (w *world) outsider() bool {
 		ca = w.Root
 	}
 	if kind == model.Stranger || kind == model.Unenrolled {
-		a.authority = &authority{Authority: &trusttest.Authority{Grant: trusttest.Grant{Code: string(must(identifier.MakeUSCC("11", region, "99999999")))}}, home: p}
+		a.authority = &authority{
+			Authority: &trusttest.Authority{
+				Grant: trusttest.Grant{Code: string(must(identifier.MakeUSCC("11", region, "99999999")))},
+			},
+			home: p,
+		}
 	}
 	a.certificate = ca.Certify(certs.Template{CommonName: a.id, OrganizationCode: a.authority.Code}, a.key.Public())
 	if kind == model.Impostor {

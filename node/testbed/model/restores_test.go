@@ -40,11 +40,23 @@ func (w *world) passes(p *province) (all []pass) {
 
 	var code api.HolderCode
 	body := object{"identifier": id, "province": p.Code, "authority": requester.Code, "purpose": "测试"}
-	if w.call(nodes[0], request{route: "POST /v1/holder-codes", token: p.holdersToken, body: body, within: answerWithin}, &code).ok() {
+	if w.call(nodes[0], request{
+		route:  "POST /v1/holder-codes",
+		token:  p.holdersToken,
+		body:   body,
+		within: answerWithin,
+	}, &code).ok() {
 		all = append(all, pass{"holder's code", func(n *member) bool {
 			var a api.Answer
-			q := object{"operation": "info", "identifier": id, "province": p.Code, "purpose": "测试", "holderCode": code.HolderCode}
-			return w.call(n, request{route: "POST /v1/queries", token: requester.Token, body: q}, &a).ok() && len(a.Fields) > 0
+			q := object{
+				"operation":  "info",
+				"identifier": id,
+				"province":   p.Code,
+				"purpose":    "测试",
+				"holderCode": code.HolderCode,
+			}
+			return w.call(n, request{route: "POST /v1/queries", token: requester.Token, body: q}, &a).ok() &&
+				len(a.Fields) > 0
 		}})
 	}
 
@@ -92,7 +104,12 @@ func (w *world) checkLoss(p *province) {
 		return
 	}
 	s, _ := w.stateOf(n)
-	if s.Loss != nil && w.write(n, request{route: "POST /v1/cluster/loss", token: p.operatorToken, body: api.LossAcknowledgement{Finished: s.Loss.Until}}, nil).ok() {
+	if s.Loss != nil &&
+		w.write(n, request{
+			route: "POST /v1/cluster/loss",
+			token: p.operatorToken,
+			body:  api.LossAcknowledgement{Finished: s.Loss.Until},
+		}, nil).ok() {
 		w.awaitReport(p, "none", func(got *api.LossPeriod) bool { return got == nil })
 		p.loss = nil
 	}
@@ -125,9 +142,14 @@ func (w *world) expectDisputeFlag(l *licence, disputed bool) {
 	w.await(func() string {
 		for _, n := range w.nodes() {
 			var got struct{ DisputedSince trust.Time }
-			r := w.call(n, request{route: "POST /v1/verify", body: l.forms[len(l.forms)-1].data, mediaType: "application/octet-stream"}, &got)
+			r := w.call(n, request{
+				route:     "POST /v1/verify",
+				body:      l.forms[len(l.forms)-1].data,
+				mediaType: "application/octet-stream",
+			}, &got)
 			if !r.ok() || got.DisputedSince.IsZero() == disputed {
-				return fmt.Sprintf("%s at %s: %s, disputed = %v, want %v", l, n.name, r, !got.DisputedSince.IsZero(), disputed)
+				return fmt.Sprintf("%s at %s: %s, disputed = %v, want %v",
+					l, n.name, r, !got.DisputedSince.IsZero(), disputed)
 			}
 		}
 		return ""

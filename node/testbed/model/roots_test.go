@@ -24,10 +24,18 @@ func (w *world) rootCRL() bool {
 	for _, crl := range w.National().RevokedCertificates {
 		entries = append(entries, crl.Entries...)
 	}
-	next := national.Revocation{Serial: national.SerialOf(p.CA.Certificate.SerialDER), Since: now() - trust.Time(w.number("hours ago", 2)*hour)}
+	next := national.Revocation{
+		Serial: national.SerialOf(p.CA.Certificate.SerialDER),
+		Since:  now() - trust.Time(w.number("hours ago", 2)*hour),
+	}
 	switch i := slices.IndexFunc(entries, func(r national.Revocation) bool { return r.Serial == next.Serial }); {
 	case i < 0:
-		next.Reason = pick(w, "reason", []certs.Reason{certs.CertificateHold, certs.CertificateHold, certs.CessationOfOperation, certs.KeyCompromise})
+		next.Reason = pick(w, "reason", []certs.Reason{
+			certs.CertificateHold,
+			certs.CertificateHold,
+			certs.CessationOfOperation,
+			certs.KeyCompromise,
+		})
 		entries = append(entries, next)
 	case entries[i].Reason == certs.CertificateHold:
 		next.Reason = certs.RemoveFromCRL
@@ -42,9 +50,15 @@ func (w *world) rootCRL() bool {
 	slices.SortFunc(entries, func(a, b national.Revocation) int { return cmp.Compare(a.Serial, b.Serial) })
 	w.NextNational(func(l *national.List) {
 		l.NextUpdate = l.Issued + year
-		l.RevokedCertificates = []national.RootCRL{{Issuer: w.Root.Certificate.RawSubject, Series: trust.Digest{1}, ThisUpdate: now(), Entries: entries}}
+		l.RevokedCertificates = []national.RootCRL{{
+			Issuer:     w.Root.Certificate.RawSubject,
+			Series:     trust.Digest{1},
+			ThisUpdate: now(),
+			Entries:    entries,
+		}}
 	})
-	w.notef("the root states of the CA of %s", describe(w.state(p, model.RootCRL, p.name(), crlStatuses[next.Reason], next.Since)))
+	w.notef("the root states of the CA of %s",
+		describe(w.state(p, model.RootCRL, p.name(), crlStatuses[next.Reason], next.Since)))
 	w.announce()
 	w.affected = p
 	return true

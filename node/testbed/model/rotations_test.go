@@ -95,7 +95,10 @@ func (w *world) rotateSubjectKey() bool {
 	digest := p.addSubjectKey()
 	w.reconfigure(p)
 	w.publishList(p, func(l *list.List) {
-		l.SubjectKeyDigest, l.EarlierSubjectKeys = digest, append(slices.Clone(l.EarlierSubjectKeys), l.SubjectKeyDigest)
+		l.SubjectKeyDigest, l.EarlierSubjectKeys = digest, append(
+			slices.Clone(l.EarlierSubjectKeys),
+			l.SubjectKeyDigest,
+		)
 	})
 	w.calm = false
 	w.heal() // before an authority uses the key

@@ -11,7 +11,10 @@ const sealID = "esID"
 // sealEvent has an authority state the status of some anchor's seal. Only the anchor's own authority and the seal's maker count.
 func (w *world) sealEvent() bool {
 	l := w.someLicence(func(l *licence) bool {
-		return (l.identifier != "" || l.truth.File) && unshared(l.anchor) && l.anchor.sealDrafts < maxSealEvents && len(running(l.home().nodes)) > 0
+		return (l.identifier != "" || l.truth.File) &&
+			unshared(l.anchor) &&
+			l.anchor.sealDrafts < maxSealEvents &&
+			len(running(l.home().nodes)) > 0
 	})
 	if l == nil {
 		return false
@@ -26,7 +29,9 @@ func (w *world) sealEvent() bool {
 		Province: p.name(),
 		About:    model.SealOf(a.id),
 		Since:    int64(now() - trust.Time(w.number("hours ago", 3)/2*hour)),
-		Status:   pick(w, "status", []string{"suspended", "suspended", "valid", "valid", "valid", "cancelled", "revoked"}),
+		Status: pick(w, "status", []string{
+			"suspended", "suspended", "valid", "valid", "valid", "cancelled", "revoked",
+		}),
 	}
 	switch by {
 	case a.authority:

@@ -20,14 +20,20 @@ type Row struct {
 //
 // A row that is deleted after its end still ends the licence, unless a person has renewed that since.
 func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
-	ends := row.Status == "" && row.Expires != 0 && f.Status == "valid" && f.Expires != 0 && f.Expires <= max(row.Expires, f.Since+1)
+	ends := row.Status == "" &&
+		row.Expires != 0 &&
+		f.Status == "valid" &&
+		f.Expires != 0 &&
+		f.Expires <= max(row.Expires, f.Since+1)
 	if f.Status != row.Status && f.Status != "other" && !ends {
 		return errors.New("the row has another status")
 	}
 	if f.Kind == Affirmation {
 		return nil
 	}
-	if slices.ContainsFunc(w.facts, func(e *Fact) bool { return e.reaches(f.About) && (e.Open() || e.VoidedBy != nil) }) {
+	if slices.ContainsFunc(w.facts, func(e *Fact) bool {
+		return e.reaches(f.About) && (e.Open() || e.VoidedBy != nil)
+	}) {
 		return nil
 	}
 	events := eventsUnder(f.About, w.facts)
@@ -36,7 +42,8 @@ func (w *World) FromTable(f Fact, row Row, causes map[*Fact]int64) error {
 	switch e := fold(events); {
 	case ends && !ownEnd && end.Since > row.Expires:
 		return errors.New("a person has renewed the licence since the end of its deleted row")
-	case f.Status == "valid" && f.Expires != 0 && f.Expires != end.Expires && (e == nil || e.Status == "valid"): // an end or a renewal
+	case f.Status == "valid" && f.Expires != 0 && f.Expires != end.Expires && (e == nil || e.Status == "valid"):
+		// an end or a renewal
 	case e == nil && f.Status == "valid", e != nil && e.Status == f.Status:
 		return errors.New("that status is in force already")
 	case e == nil || e.Status == "valid":

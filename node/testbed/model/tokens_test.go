@@ -33,7 +33,11 @@ func (w *world) replaceToken() bool {
 	w.notef("%s is told to replace the token %s", n.name, name)
 	p.removed = append(p.removed, old)
 	if w.chance("without the key directory", 50) {
-		q := request{route: "POST /v1/settings/removals", token: p.operatorToken, body: api.RemovalRequest{NameOrDigest: name}}
+		q := request{
+			route: "POST /v1/settings/removals",
+			token: p.operatorToken,
+			body:  api.RemovalRequest{NameOrDigest: name},
+		}
 		old.knows[n] = w.write(n, q, nil).ok()
 		w.sendSettings(n) // it still lists the entry
 		w.tryRemovedTokens(p)

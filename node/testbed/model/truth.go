@@ -136,10 +136,15 @@ func (f *Fact) concerns(c Credential, s Scope) bool {
 		return true
 	case s == Status:
 		return f.About == c.Province && f.Kind == Pin
-	case f.About == SealOf(c.Anchor), f.Kind == RootCRL && f.About == c.Province && c.OtherCA: // that CA has certified the seal's maker
+	case f.About == SealOf(c.Anchor), f.Kind == RootCRL && f.About == c.Province && c.OtherCA:
+		// that CA has certified the seal's maker
 		return s >= Sealed
 	}
-	return f.About == c.Licence || f.About == c.Anchor || f.About == c.Key || f.About == c.Authority || f.About == c.Province
+	return f.About == c.Licence ||
+		f.About == c.Anchor ||
+		f.About == c.Key ||
+		f.About == c.Authority ||
+		f.About == c.Province
 }
 
 // judge returns the right answers about c for a reader that knows exactly these facts, which concern c and are in order.
@@ -170,7 +175,8 @@ func judge(c Credential, s Scope, facts []*Fact, now int64) Answer {
 	} {
 		a = worst(a, step)
 	}
-	if (c.File && !slices.ContainsFunc(of[Affirmation], func(f *Fact) bool { return f.About == c.Licence })) || s == Extended {
+	if (c.File && !slices.ContainsFunc(of[Affirmation], func(f *Fact) bool { return f.About == c.Licence })) ||
+		s == Extended {
 		a = worst(a, Unknown)
 	}
 	if c.Forged {

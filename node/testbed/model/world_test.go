@@ -150,7 +150,9 @@ func (w *world) found(dir string) {
 			Province: code,
 			Codes:    true,
 			Authorities: []trusttest.Grant{
-				{ID: "operated-" + string(code), Operated: true}, {ID: "signing-" + string(code)}, {ID: "uncovered-" + string(code), Operated: true},
+				{ID: "operated-" + string(code), Operated: true},
+				{ID: "signing-" + string(code)},
+				{ID: "uncovered-" + string(code), Operated: true},
 			},
 		})
 	}
@@ -185,7 +187,12 @@ func (w *world) addProvince(c *localnet.Cluster, requesterToken string) {
 			ownType:     fmt.Sprint("own-type-", i),
 			covered:     i < 2,
 		})
-		p.anchors = append(p.anchors, &anchor{id: a.ID, authority: p.authorities[i], key: a.Key, certificate: a.Certificate})
+		p.anchors = append(p.anchors, &anchor{
+			id:          a.ID,
+			authority:   p.authorities[i],
+			key:         a.Key,
+			certificate: a.Certificate,
+		})
 	}
 	p.sealMaker = p.AddAuthority(trusttest.Grant{ID: "seal-maker", Types: []string{}})
 	ca := p.NewAnchors[0]
@@ -248,9 +255,18 @@ func configureShared(cfg *config.Config, p *province) {
 	cfg.Stores = licencestore.NodeConfig(p.storeDir(), "http://"+p.storeAddress(), "gbt36906")
 	cfg.Services = config.Services{IdentityType: licenceType, MissesPerPerson: 1_000_000, MissesPerRequester: 1_000_000}
 	cfg.Stores = append(cfg.Stores, nodetest.ResolvingStore(p.storeDir(), "http://"+p.storeAddress()))
-	cfg.Services.Codes = []config.CodeRelease{{Pattern: "app", Fields: []string{"certificateHolderName", "certificateHolderCode"}}}
+	cfg.Services.Codes = []config.CodeRelease{{
+		Pattern: "app",
+		Fields:  []string{"certificateHolderName", "certificateHolderCode"},
+	}}
 	for _, code := range codes {
-		right := config.Right{Province: string(code), Authority: "*", Operations: []string{"identity", "search", "info", "copy"}, Types: []string{licenceType}, Law: "测试"}
+		right := config.Right{
+			Province:   string(code),
+			Authority:  "*",
+			Operations: []string{"identity", "search", "info", "copy"},
+			Types:      []string{licenceType},
+			Law:        "测试",
+		}
 		cfg.Services.Rights = append(cfg.Services.Rights, right)
 	}
 }
@@ -325,7 +341,11 @@ func (w *world) start(nodes ...*member) {
 			w.startMirror(n)
 		} else if n.stop == nil {
 			w.openStore(n.home)
-			opened, err := node.OpenIn(node.Environment{Network: n.host, KeyRounds: 1}, n.cfg, w.log.With("node", n.name))
+			opened, err := node.OpenIn(
+				node.Environment{Network: n.host, KeyRounds: 1},
+				n.cfg,
+				w.log.With("node", n.name),
+			)
 			if err != nil {
 				w.failf("%s does not start: %v", n.name, err)
 			}

@@ -47,7 +47,10 @@ func (f *Federation) addCluster(plan Plan, cp ClusterPlan) error {
 	}
 	f.withCodes[p.Code] = cp.Codes
 	if cp.Codes {
-		p.Entry.CodeStarts = []pattern.Grant{{Kind: pattern.Live}, {Start: Patterns(p.Code)[0].Start, Kind: pattern.Live}}
+		p.Entry.CodeStarts = []pattern.Grant{
+			{Kind: pattern.Live},
+			{Start: Patterns(p.Code)[0].Start, Kind: pattern.Live},
+		}
 	}
 	if plan.Roots == nil {
 		p.CA = f.Root.Subordinate("测试省级认证中心 " + string(p.Code))
@@ -148,8 +151,16 @@ func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, e
 			return cfg, err
 		}
 	}
-	keys := map[string]*sm2sig.PrivateKey{cfg.Keys.Head[0]: own.HeadKey(), cfg.Keys.Operator: own.OperatorKey(), cfg.Keys.Secret: trusttest.NewKey()}
-	roles := map[string]keyclient.Role{cfg.Keys.Head[0]: keyclient.RoleHead, cfg.Keys.Operator: keyclient.RoleOperator, cfg.Keys.Secret: keyclient.RoleClusterSecret}
+	keys := map[string]*sm2sig.PrivateKey{
+		cfg.Keys.Head[0]:  own.HeadKey(),
+		cfg.Keys.Operator: own.OperatorKey(),
+		cfg.Keys.Secret:   trusttest.NewKey(),
+	}
+	roles := map[string]keyclient.Role{
+		cfg.Keys.Head[0]:  keyclient.RoleHead,
+		cfg.Keys.Operator: keyclient.RoleOperator,
+		cfg.Keys.Secret:   keyclient.RoleClusterSecret,
+	}
 	// Key derivation is slow, so use all cores.
 	return cfg, localnet.Parallel(slices.Collect(maps.Keys(keys)), func(file string) error {
 		return keyfile.SaveSM2(file, roles[file], keys[file], Protector)
@@ -157,7 +168,12 @@ func writeSecrets(dir, tokens string, own *trusttest.Province) (config.Config, e
 }
 
 // addNodes adds a node on free ports of each IP address, and returns the peers for the national list.
-func addNodes(c *localnet.Cluster, cfg config.Config, ips []string, take func(int) ([]int, error)) (peers []national.Peer, err error) {
+func addNodes(
+	c *localnet.Cluster,
+	cfg config.Config,
+	ips []string,
+	take func(int) ([]int, error),
+) (peers []national.Peer, err error) {
 	ports, err := take(3 * len(ips))
 	if err != nil {
 		return nil, err
@@ -180,7 +196,11 @@ func addNodes(c *localnet.Cluster, cfg config.Config, ips []string, take func(in
 			return nil, err
 		}
 		peers = append(peers, national.Peer{ID: id.String(), Addrs: []string{fmt.Sprintf("/ip4/%s/tcp/%d", ip, p2p)}})
-		c.Nodes = append(c.Nodes, &Node{Name: cfg.Province + "/" + cfg.Node, ConfigFile: filepath.Join(dir, "node.yaml"), Config: cfg})
+		c.Nodes = append(c.Nodes, &Node{
+			Name:       cfg.Province + "/" + cfg.Node,
+			ConfigFile: filepath.Join(dir, "node.yaml"),
+			Config:     cfg,
+		})
 	}
 	return peers, nil
 }
@@ -191,11 +211,21 @@ func writeCertificates(c *localnet.Cluster) error {
 	ca := trusttest.Must(clustertls.NewAuthority(c.Province, now))
 	return localnet.Parallel(c.Nodes, func(n *Node) error {
 		key := trusttest.Must(clustertls.NewKey())
-		certificate := trusttest.Must(ca.Issue(c.Province, n.Config.Node, &key.PublicKey, now, now.AddDate(0, 0, clustertls.DefaultDays)))
+		certificate := trusttest.Must(ca.Issue(
+			c.Province,
+			n.Config.Node,
+			&key.PublicKey,
+			now,
+			now.AddDate(0, 0, clustertls.DefaultDays),
+		))
 		prefix := filepath.Join(filepath.Dir(n.ConfigFile), "cluster")
 		files := &config.TLS{Certificate: prefix + ".pem", Key: prefix + "-key.pem", CA: prefix + "-ca.pem"}
 		n.Config.Cluster.TLS = files
 		n.Config.Cluster.ID = sm3.Sum(ca.PEM()).String()
-		return errors.Join(keyfile.Write(files.Certificate, certificate), keyfile.Write(files.CA, ca.PEM()), keyfile.SaveECDSA(files.Key, keyclient.RoleSecret, key, Protector))
+		return errors.Join(
+			keyfile.Write(files.Certificate, certificate),
+			keyfile.Write(files.CA, ca.PEM()),
+			keyfile.SaveECDSA(files.Key, keyclient.RoleSecret, key, Protector),
+		)
 	})
 }

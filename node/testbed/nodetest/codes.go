@@ -12,9 +12,20 @@ import (
 func Patterns(code trust.Province) []pattern.Pattern {
 	shape := func(id, name, start string) pattern.Pattern {
 		n := len(start) + licencestore.CodeDigits
-		return pattern.Pattern{ID: id, Name: name, Start: start, MinLength: n, MaxLength: n, Alphabet: pattern.Hex, Kind: pattern.Live}
+		return pattern.Pattern{
+			ID:        id,
+			Name:      name,
+			Start:     start,
+			MinLength: n,
+			MaxLength: n,
+			Alphabet:  pattern.Hex,
+			Kind:      pattern.Live,
+		}
 	}
-	return []pattern.Pattern{shape("app", "示例码", "https://app-"+string(code)+".example/"), shape("bare", "示例证照码", "")}
+	return []pattern.Pattern{
+		shape("app", "示例码", "https://app-"+string(code)+".example/"),
+		shape("bare", "示例证照码", ""),
+	}
 }
 
 // ResolvingStore returns the setting by which a node has the store in dir, which serves at url, resolve the codes of Patterns.

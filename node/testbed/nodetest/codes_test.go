@@ -70,7 +70,11 @@ func (s *scanning) everyEndpoint() {
 	l := s.want(token, q, valid).Home.Licences[0]
 	s.ask(api.Query{Operation: query.Info, Identifier: l.Identifier, HolderCode: l.HolderCode}, query.Answered)
 	s.want(token, q, "indeterminate home code-used")
-	s.want(token, with(func(q *verdict.Request) { q.Credential = q.Credential[:len(q.Credential)-32] + strings.Repeat("0", 32) }), "indeterminate home code-unknown")
+	s.want(
+		token,
+		with(func(q *verdict.Request) { q.Credential = q.Credential[:len(q.Credential)-32] + strings.Repeat("0", 32) }),
+		"indeterminate home code-unknown",
+	)
 
 	q = s.show(1)
 	if v := s.want(token, q, "indeterminate  code-ambiguous"); len(v.Candidates) != 2 {
@@ -80,7 +84,9 @@ func (s *scanning) everyEndpoint() {
 	q = s.show(0)
 	s.want(token, with(func(q *verdict.Request) { q.HolderName = clerk }), "indeterminate home code-of-another")
 	q = s.show(0)
-	s.want(token, with(func(q *verdict.Request) { q.Credential = string(must(qr.Encode(q.Credential, qr.M)).PNG()) }), valid)
+	s.want(token, with(func(q *verdict.Request) {
+		q.Credential = string(must(qr.Encode(q.Credential, qr.M)).PNG())
+	}), valid)
 
 	s.receipt()
 	s.oldClients()
@@ -90,9 +96,13 @@ func (s *scanning) receipt() {
 	q := s.show(0)
 	q.HolderNumber = number
 	var signed api.SignedVerdict
-	s.must(json.Unmarshal(s.http(s.counter, "POST", "/v1/verify/receipt", s.requester.Token, string(must(json.Marshal(q)))), &signed))
+	s.must(json.Unmarshal(
+		s.http(s.counter, "POST", "/v1/verify/receipt", s.requester.Token, string(must(json.Marshal(q)))),
+		&signed,
+	))
 	r := must(receipt.Read([]byte(signed.Envelope), nil)).Receipt
-	want := fmt.Sprintf(`{"query":%q,"pattern":"app","compared":["number"],"match":"same","types":{"active":[%q]}}`, signed.Verdict.Home.Query, nodetest.LicenceType)
+	want := fmt.Sprintf(`{"query":%q,"pattern":"app","compared":["number"],"match":"same","types":{"active":[%q]}}`,
+		signed.Verdict.Home.Query, nodetest.LicenceType)
 	got := string(must(json.Marshal(r.Home)))
 	if got != want || r.Result != verdict.Valid || r.IssuedIn != home || !r.Credential.IsZero() {
 		s.Errorf("the receipt = %+v with %s, want valid with %s and no digest", r, got, want)
@@ -104,10 +114,20 @@ func (s *scanning) receipt() {
 }
 
 func (s *scanning) oldClients() {
-	data := map[string]any{"useCause": purpose, "certCodes": []string{nodetest.LicenceType}, "certTypeCode": nodetest.LicenceType}
+	data := map[string]any{
+		"useCause":     purpose,
+		"certCodes":    []string{nodetest.LicenceType},
+		"certTypeCode": nodetest.LicenceType,
+	}
 	call := func(path, want string) string {
 		s.Helper()
-		got := string(s.http(s.counter, "POST", path, s.requester.Token, string(must(json.Marshal(map[string]any{"data": data})))))
+		got := string(s.http(
+			s.counter,
+			"POST",
+			path,
+			s.requester.Token,
+			string(must(json.Marshal(map[string]any{"data": data}))),
+		))
 		m := regexp.MustCompile(want).FindStringSubmatch(got)
 		if m == nil {
 			s.Fatalf("%s = %s, want %s", path, got, want)

@@ -28,12 +28,18 @@ import (
 
 // A Plan describes a federation.
 type Plan struct {
-	Dir      string          // absolute path of an empty directory
-	Clusters []ClusterPlan   // at least one
-	Binary   string          // program that runs the nodes; empty means that they run in this process
-	Roots    [][]byte        // DER of the national roots; nil means the world's root, with a CA below it for each cluster
-	Policy   national.Policy // zero means the default policy with a head every 2 s
-	Logger   *slog.Logger    // for in-process nodes; nil discards their logs
+	// absolute path of an empty directory
+	Dir string
+	// at least one
+	Clusters []ClusterPlan
+	// program that runs the nodes; empty means that they run in this process
+	Binary string
+	// DER of the national roots; nil means the world's root, with a CA below it for each cluster
+	Roots [][]byte
+	// zero means the default policy with a head every 2 s
+	Policy national.Policy
+	// for in-process nodes; nil discards their logs
+	Logger *slog.Logger
 	// StandIns are further members, without clusters. The test signs their heads with SignHead, and Publish signs one with each list.
 	StandIns []trust.Province
 	// Queries gives each cluster an encryption key, which Publish adds to its trust lists, a requester and the sharing interface.
@@ -46,17 +52,27 @@ type Plan struct {
 
 // A ClusterPlan describes a province that has nodes.
 type ClusterPlan struct {
-	Province    trust.Province
-	Nodes       int                  // 0 means 1
-	IPs         []string             // of each node, for Raft and libp2p; nil means 127.0.0.1
-	TLS         bool                 // use mutual TLS between the nodes
-	TLCP        bool                 // use TLCP instead, and also towards other provinces
-	Types       []string             // credential type patterns that it may grant; nil means all
-	Authorities []trusttest.Grant    // requires Plan.Roots to be nil
-	Store       string               // dialect of its licence store: gbt36906, certshare, or empty for none
-	Codes       bool                 // grant it the starts of Patterns, which Publish lists and its Store resolves
-	SubjectKey  bool                 // give it a subject key, which Publish names in its trust lists; a Store has its own
-	Configure   func(*config.Config) // edits each node's configuration; may be nil
+	Province trust.Province
+	// 0 means 1
+	Nodes int
+	// of each node, for Raft and libp2p; nil means 127.0.0.1
+	IPs []string
+	// use mutual TLS between the nodes
+	TLS bool
+	// use TLCP instead, and also towards other provinces
+	TLCP bool
+	// credential type patterns that it may grant; nil means all
+	Types []string
+	// requires Plan.Roots to be nil
+	Authorities []trusttest.Grant
+	// dialect of its licence store: gbt36906, certshare, or empty for none
+	Store string
+	// grant it the starts of Patterns, which Publish lists and its Store resolves
+	Codes bool
+	// give it a subject key, which Publish names in its trust lists; a Store has its own
+	SubjectKey bool
+	// edits each node's configuration; may be nil
+	Configure func(*config.Config)
 }
 
 // Default intervals. They are short, but long enough to avoid spurious elections with many nodes on few cores.
@@ -93,7 +109,10 @@ func New(plan Plan) (*Federation, error) {
 	if plan.Network == nil && !plan.Sockets && plan.Binary == "" {
 		plan.Network = memnet.New()
 	}
-	f := &Federation{queries: plan.Queries, World: trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots})}
+	f := &Federation{
+		queries: plan.Queries,
+		World:   trusttest.NewWorld(trusttest.Config{Policy: plan.Policy, Roots: plan.Roots}),
+	}
 	f.useNetwork(plan.Network)
 	f.Stores = map[trust.Province]*Store{}
 	f.Requesters = map[trust.Province]Requester{}
@@ -136,7 +155,9 @@ func Start(ctx context.Context, plan Plan) (*Federation, error) {
 // PublishNational publishes the latest national list at every cluster.
 func (f *Federation) PublishNational(ctx context.Context) error {
 	f.standIns.offerNational(f.World)
-	return localnet.Parallel(f.Clusters, func(c *localnet.Cluster) error { return c.PublishNational(ctx, f.National().Raw) })
+	return localnet.Parallel(f.Clusters, func(c *localnet.Cluster) error {
+		return c.PublishNational(ctx, f.National().Raw)
+	})
 }
 
 // Publish signs a draft trust list and publishes it at the cluster of its province or of that province's host. If the cluster accepts the
@@ -174,7 +195,9 @@ func (f *Federation) Publish(ctx context.Context, l *list.List) error {
 
 // PublishAll publishes the next trust list of every province.
 func (f *Federation) PublishAll(ctx context.Context) error {
-	return localnet.Parallel(slices.Collect(maps.Values(f.Provinces)), func(p *trusttest.Province) error { return f.Publish(ctx, p.DraftList()) })
+	return localnet.Parallel(slices.Collect(maps.Values(f.Provinces)), func(p *trusttest.Province) error {
+		return f.Publish(ctx, p.DraftList())
+	})
 }
 
 // WaitLists waits until n has the latest trust list and a fresh head of every province that has published a list.

@@ -49,7 +49,11 @@ func OpenClusterPort(n *Node, change func(*raftport.Config)) (p *ClusterPort, er
 			Logger:      n.Logger,
 		})
 	} else {
-		c.Channel, err = tlcpnodes.OpenCluster(tlcpcert.Config{Paths: *cfg.Cluster.TLCP, LoadKey: tlcpcerttest.LoadKey}, c.Own, cfg.Node)
+		c.Channel, err = tlcpnodes.OpenCluster(
+			tlcpcert.Config{Paths: *cfg.Cluster.TLCP, LoadKey: tlcpcerttest.LoadKey},
+			c.Own,
+			cfg.Node,
+		)
 	}
 	if err != nil {
 		return nil, err
@@ -93,10 +97,24 @@ type FederationPort struct{ *transport.Transport }
 // OpenPort listens on a real socket like the node, and admits the peers of the national list. change edits the configuration first and may be nil.
 func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *FederationPort, err error) {
 	cfg := &n.Config
-	c := transport.Config{Listen: cfg.Federation.Listen, Logger: n.Logger, Registerer: prometheus.NewRegistry(), Rejected: func(string) {}}
-	c.Identity, err = keyfile.LoadIdentity(filepath.Join(filepath.Dir(n.ConfigFile), cfg.Federation.Identity), cfg.Node, Protector)
+	c := transport.Config{
+		Listen:     cfg.Federation.Listen,
+		Logger:     n.Logger,
+		Registerer: prometheus.NewRegistry(),
+		Rejected:   func(string) {},
+	}
+	c.Identity, err = keyfile.LoadIdentity(
+		filepath.Join(filepath.Dir(n.ConfigFile), cfg.Federation.Identity),
+		cfg.Node,
+		Protector,
+	)
 	if t := cfg.Federation.TLCP; t != nil && err == nil {
-		c.TLCP, err = tlcpnodes.OpenFederation(tlcpcert.Config{Paths: *t, LoadKey: tlcpcerttest.LoadKey}, cfg.Code(), cfg.Node, f.National)
+		c.TLCP, err = tlcpnodes.OpenFederation(
+			tlcpcert.Config{Paths: *t, LoadKey: tlcpcerttest.LoadKey},
+			cfg.Code(),
+			cfg.Node,
+			f.National,
+		)
 	}
 	if err != nil {
 		return nil, err
@@ -115,7 +133,8 @@ func (f *Federation) OpenPort(n *Node, change func(*transport.Config)) (p *Feder
 // Handshake connects to another port, waits for its answer to libp2p's identify request, and disconnects.
 func (p *FederationPort) Handshake(ctx context.Context, to *FederationPort) error {
 	id := to.Host().ID()
-	if err := p.Host().Connect(network.WithForceDirectDial(ctx, ""), peer.AddrInfo{ID: id}); err != nil { // without backoff
+	// without backoff
+	if err := p.Host().Connect(network.WithForceDirectDial(ctx, ""), peer.AddrInfo{ID: id}); err != nil {
 		return err
 	}
 	if !to.Connected(p.Host().ID()) {

@@ -23,7 +23,13 @@ func (f *Federation) StartMirror(name string, change func(*Node), upstreams ...s
 	}
 	c := f.Clusters[0]
 	like := c.Nodes[0]
-	m := localnet.NewMirror(filepath.Dir(c.Dir), name, fmt.Sprint("127.0.0.1:", ports[0]), like.Config.Pin(), upstreams...)
+	m := localnet.NewMirror(
+		filepath.Dir(c.Dir),
+		name,
+		fmt.Sprint("127.0.0.1:", ports[0]),
+		like.Config.Pin(),
+		upstreams...,
+	)
 	m.Config.Province = string(c.Province)
 	m.Binary = like.Binary
 	m.Logger = like.Logger
@@ -47,10 +53,18 @@ func WaitReady(ctx context.Context, n *Node) error {
 
 // FillFolder does what `hutong node run --once` does.
 func (f *Federation) FillFolder(ctx context.Context, upstream string, pin trust.Digest, dir string) error {
-	cfg := &config.Config{DataDir: dir, NationalPin: pin.String(), Mirror: &config.Mirror{Upstreams: []string{upstream}}}
+	cfg := &config.Config{
+		DataDir:     dir,
+		NationalPin: pin.String(),
+		Mirror:      &config.Mirror{Upstreams: []string{upstream}},
+	}
 	if err := cfg.Complete(); err != nil {
 		return err
 	}
-	_, err := mirror.Once(ctx, mirror.Config{Settings: cfg, Logger: slog.New(slog.DiscardHandler), Environment: server.Environment{Network: f.outside()}})
+	_, err := mirror.Once(ctx, mirror.Config{
+		Settings:    cfg,
+		Logger:      slog.New(slog.DiscardHandler),
+		Environment: server.Environment{Network: f.outside()},
+	})
 	return err
 }

@@ -57,7 +57,13 @@ func (r *Resolver) Start(network *memnet.Network, dir string) error {
 		})
 	}))
 	r.server.Start()
-	r.Store = config.Store{Dialect: config.AdapterDialect, Address: r.server.URL, Patterns: []string{r.Pattern.ID}, AllIdentifiers: true, TokenFile: token}
+	r.Store = config.Store{
+		Dialect:        config.AdapterDialect,
+		Address:        r.server.URL,
+		Patterns:       []string{r.Pattern.ID},
+		AllIdentifiers: true,
+		TokenFile:      token,
+	}
 	return nil
 }
 

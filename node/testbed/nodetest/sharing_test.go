@@ -40,13 +40,26 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 				Province: home,
 				Store:    store,
 				Configure: func(c *config.Config) {
-					c.Services.Rights = append(c.Services.Rights, config.Right{Province: string(asking), Authority: "*", Operations: []string{"search", "copy"}, Law: "test"})
+					c.Services.Rights = append(c.Services.Rights, config.Right{
+						Province:   string(asking),
+						Authority:  "*",
+						Operations: []string{"search", "copy"},
+						Law:        "test",
+					})
 				},
 			},
 		},
 	})
 	nodes := f.Nodes()
-	v := visit{T: t, ctx: ctx, counter: nodes[0], relay: nodes[1], home: nodes[3], requester: f.Requesters[asking], store: f.Stores[home]}
+	v := visit{
+		T:         t,
+		ctx:       ctx,
+		counter:   nodes[0],
+		relay:     nodes[1],
+		home:      nodes[3],
+		requester: f.Requesters[asking],
+		store:     f.Stores[home],
+	}
 	id, original, err := v.store.Issue(name, number)
 	v.must(err)
 
@@ -69,7 +82,13 @@ func testOldClients(t *testing.T, ctx context.Context, store string) {
 	}
 	call := func(node int, path, want string) string {
 		t.Helper()
-		got := string(v.http(nodes[node], "POST", path, v.requester.Token, string(must(json.Marshal(map[string]any{"data": data})))))
+		got := string(v.http(
+			nodes[node],
+			"POST",
+			path,
+			v.requester.Token,
+			string(must(json.Marshal(map[string]any{"data": data}))),
+		))
 		m := regexp.MustCompile(want).FindStringSubmatch(got)
 		if m == nil {
 			t.Fatalf("%s = %.600s, want %s", path, got, want)
@@ -130,7 +149,13 @@ func renamed(file []byte) []byte {
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)
 	for _, f := range must(zip.NewReader(bytes.NewReader(file), int64(len(file)))).File {
-		must(must(w.Create(f.Name)).Write(bytes.ReplaceAll(must(io.ReadAll(must(f.Open()))), []byte(name), []byte(clerk))))
+		must(
+			must(w.Create(f.Name)).Write(bytes.ReplaceAll(
+				must(io.ReadAll(must(f.Open()))),
+				[]byte(name),
+				[]byte(clerk),
+			)),
+		)
 	}
 	must(0, w.Close())
 	return out.Bytes()

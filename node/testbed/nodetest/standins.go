@@ -37,7 +37,10 @@ type standIns struct {
 
 // addStandIns admits the members, each with one peer.
 func (f *Federation) addStandIns(plan Plan) error {
-	s := &standIns{view: registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{}}), lists: map[trust.Digest][]byte{}}
+	s := &standIns{
+		view:  registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{}}),
+		lists: map[trust.Digest][]byte{},
+	}
 	f.standIns = s
 	if len(plan.StandIns) == 0 {
 		return nil

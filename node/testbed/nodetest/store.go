@@ -60,7 +60,12 @@ func newStore(p *trusttest.Province) *Store {
 }
 
 // start creates the store below a cluster's directory and adds it to the nodes' configuration.
-func (s *Store) start(network transport.Network, clusterDir, dialect string, cfg *config.Config, log *slog.Logger) error {
+func (s *Store) start(
+	network transport.Network,
+	clusterDir, dialect string,
+	cfg *config.Config,
+	log *slog.Logger,
+) error {
 	cfg.Keys.Subject = []string{filepath.Join(clusterDir, "store-subject.pem")}
 	key, err := keyfile.NewSubjectKey(cfg.Keys.Subject[0], Protector)
 	if err != nil {
@@ -103,9 +108,19 @@ func (s *Store) Issue(name, number string, more ...ofdbuild.File) (id string, fi
 	a := s.Authority
 	now := trust.TimeOf(time.Now())
 	id = trusttest.Must(identifier.NewLicence(LicenceType, a.Code, fmt.Sprintf("TEST%012d", s.serial.Add(1)), 1)).Text()
-	info := ofdbuild.SealInfo{Version: 4, Name: "测试专用章", Signers: [][]byte{a.Certificate.Raw}, Created: now, From: now, Until: now + trusttest.Day}
+	info := ofdbuild.SealInfo{
+		Version: 4,
+		Name:    "测试专用章",
+		Signers: [][]byte{a.Certificate.Raw},
+		Created: now,
+		From:    now,
+		Until:   now + trusttest.Day,
+	}
 	seal := trusttest.Must(ofdbuild.Sign(info.DER(), s.maker.Key, s.maker.Certificate.Raw))
-	document := append(ofdbuild.Document("证照标识", id, "证照名称", "居民身份证", "持证主体", name, "持证主体代码", number), more...)
+	document := append(
+		ofdbuild.Document("证照标识", id, "证照名称", "居民身份证", "持证主体", name, "持证主体代码", number),
+		more...,
+	)
 	file = trusttest.Must(trusttest.Must(document.Seal(seal, a.Key, a.Certificate.Raw, now)).Zip())
 	_, err = s.licences.Add(file)
 	return id, file, err

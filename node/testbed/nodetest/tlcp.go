@@ -31,6 +31,9 @@ func writePairs(c *localnet.Cluster, provincial *tlcpcert.Authority) error {
 		subject := tlcpnodes.Subject(c.Province, n.Config.Node)
 		cfg.Cluster.TLCP = new(tlcpcert.Beside(filepath.Join(dir, "tlcp-cluster.pem"), caFile))
 		cfg.Federation.TLCP = new(tlcpcert.Beside(filepath.Join(dir, "tlcp-federation.pem"), ""))
-		return errors.Join(tlcpcerttest.Write(own, subject, *cfg.Cluster.TLCP), tlcpcerttest.Write(provincial, subject, *cfg.Federation.TLCP))
+		return errors.Join(
+			tlcpcerttest.Write(own, subject, *cfg.Cluster.TLCP),
+			tlcpcerttest.Write(provincial, subject, *cfg.Federation.TLCP),
+		)
 	}))
 }

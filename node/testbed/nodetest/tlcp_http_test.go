@@ -56,7 +56,12 @@ func TestStoreOverTLCP(t *testing.T) {
 		running.Go(func() { _ = front.Serve(store) })
 		_, _, err := f.Stores[home].Issue(name, number)
 		v.must(err)
-		a := must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{Province: home, Name: name, Number: number, Purpose: purpose}))
+		a := must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{
+			Province: home,
+			Name:     name,
+			Number:   number,
+			Purpose:  purpose,
+		}))
 		if a.Outcome != query.Answered {
 			t.Errorf("the store's answer = %s %s", a.Outcome, a.Reason)
 		}

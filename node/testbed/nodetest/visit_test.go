@@ -60,7 +60,10 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 				Codes:    true,
 				Configure: func(c *config.Config) {
 					debug(c)
-					c.Services.Codes = []config.CodeRelease{{Pattern: "app", HolderCode: []string{"info"}}, {Pattern: "bare"}}
+					c.Services.Codes = []config.CodeRelease{
+						{Pattern: "app", HolderCode: []string{"info"}},
+						{Pattern: "bare"},
+					}
 					for i := range c.Services.Codes {
 						c.Services.Codes[i].Fields = []string{"certificateHolderName", "certificateHolderCode"}
 					}
@@ -69,7 +72,15 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 		},
 	})
 	nodes := f.Nodes()
-	v := visit{T: t, ctx: ctx, counter: nodes[0], relay: nodes[1], home: nodes[2], requester: f.Requesters[asking], store: f.Stores[home]}
+	v := visit{
+		T:         t,
+		ctx:       ctx,
+		counter:   nodes[0],
+		relay:     nodes[1],
+		home:      nodes[2],
+		requester: f.Requesters[asking],
+		store:     f.Stores[home],
+	}
 
 	id, original, err := v.store.Issue(name, number)
 	v.must(err)
@@ -84,7 +95,9 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	scans.want(v.requester.Token, scans.show(0), "invalid home credential-revoked")
 
 	serial := strings.Split(id, ".")[7]
-	secrets := search.For(append(scans.secrets, name, number, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]))...)
+	secrets := search.For(append(
+		scans.secrets, name, number, purpose, clerk, ground, id, serial, code, string(copied.File[100:130]),
+	)...)
 	for _, n := range nodes {
 		if found := secrets.In(v.http(n, "GET", "/metrics", "", "")); found != nil {
 			t.Errorf("the metrics of %s contain %q", n.Name, found)
@@ -105,7 +118,8 @@ func whoLearnsWhat(t *testing.T, ctx context.Context, program string) {
 	v.must(f.Close())
 	records := filepath.Join(v.home.DataDir(), "records")
 	for path, found := range secrets.InDir(t, dir) {
-		if filepath.Dir(path) != records || !slices.Equal(found, []string{purpose}) { // the record of a query must state its purpose
+		// the record of a query must state its purpose
+		if filepath.Dir(path) != records || !slices.Equal(found, []string{purpose}) {
 			t.Errorf("%s contains %q", path, found)
 		}
 	}
@@ -168,7 +182,11 @@ func (v visit) copyWithConsent(id string) (copied api.Answer, code string) {
 	q := api.Query{Operation: query.Consent, Identifier: id}
 	q.Consent.ID = v.ask(q, query.Answered).Consent.ID
 	v.must(v.home.Client.DecideConsent(v.ctx, v.store.HoldersToken, q.Consent.ID, api.ConsentDecision{Granted: true}))
-	q = api.Query{Operation: query.Copy, Identifier: id, HolderCode: v.ask(q, query.Answered).Consent.Grants[0].HolderCode}
+	q = api.Query{
+		Operation:  query.Copy,
+		Identifier: id,
+		HolderCode: v.ask(q, query.Answered).Consent.Grants[0].HolderCode,
+	}
 	copied = v.ask(q, query.Answered)
 	v.ask(q, query.NotAllowed)
 	return copied, q.HolderCode
@@ -181,16 +199,24 @@ func (v visit) otherServices(id string) {
 	}
 	v.ask(api.Query{Operation: query.Info, Identifier: id, HolderCode: code()}, query.Answered)
 	v.ask(api.Query{Operation: query.Compare, Identifier: id, Holder: query.Holder{Name: name}}, query.Answered)
-	for want, h := range map[query.Match][2]string{query.Same: {name, number}, query.Different: {clerk, number}, query.NoRecord: {name, "990000199001010025"}} {
+	for want, h := range map[query.Match][2]string{
+		query.Same:      {name, number},
+		query.Different: {clerk, number},
+		query.NoRecord:  {name, "990000199001010025"},
+	} {
 		check := api.IdentityCheck{Province: home, Name: h[0], Number: h[1], Purpose: purpose}
 		if a := must(v.counter.Client.CheckIdentity(v.ctx, v.requester.Token, check)); a.Match != want {
 			v.Fatalf("the identity check = %+v, want %s", a, want)
 		}
 	}
 
-	request := fmt.Sprintf(`{"data":{"certificateIdentifier":%q,"certificateCopyCause":%q,"authCode":%q}}`, id, purpose, code())
+	request := fmt.Sprintf(`{"data":{"certificateIdentifier":%q,"certificateCopyCause":%q,"authCode":%q}}`,
+		id, purpose, code())
 	var link struct{ Data struct{ Content string } }
-	v.must(json.Unmarshal(v.http(v.counter, "POST", "/license/national/getdownloadurl", v.requester.Token, request), &link))
+	v.must(json.Unmarshal(
+		v.http(v.counter, "POST", "/license/national/getdownloadurl", v.requester.Token, request),
+		&link,
+	))
 	file := v.http(v.counter, "GET", must(url.Parse(link.Data.Content)).RequestURI(), "", "")
 	if search.For(name).In(file) == nil {
 		v.Fatalf("the download is %.200q, want the copy", file)
@@ -212,9 +238,15 @@ func (v visit) otherServices(id string) {
 // revoke returns when the revocation has reached both other provinces.
 func (v visit) revoke(id string, copied []byte) {
 	a := v.store.Authority
-	must(v.home.Client.PushEvents(v.ctx, a.Token, api.Events{Authority: a.Code, Events: []api.Event{{Identifier: id, Status: "revoked"}}}))
+	must(v.home.Client.PushEvents(v.ctx, a.Token, api.Events{
+		Authority: a.Code,
+		Events:    []api.Event{{Identifier: id, Status: "revoked"}},
+	}))
 	v.until("the copy is invalid", func() bool {
-		return must(v.counter.Client.Verify(v.ctx, verdict.Request{Credential: string(copied)})).Result == verdict.Invalid
+		return must(v.counter.Client.Verify(
+			v.ctx,
+			verdict.Request{Credential: string(copied)},
+		)).Result == verdict.Invalid
 	})
 	seen, _, err := v.counter.ProvinceState(v.ctx, home)
 	v.must(err)

@@ -42,7 +42,10 @@ type Provider struct {
 // Start starts a provider that stops when the test ends.
 func Start(t testing.TB) *Provider {
 	public, private, _ := ed25519.GenerateKey(nil) // never fails
-	discovery := &oidctest.Server{Algorithms: []string{oidc.EdDSA}, PublicKeys: []oidctest.PublicKey{{PublicKey: public, KeyID: "1", Algorithm: oidc.EdDSA}}}
+	discovery := &oidctest.Server{
+		Algorithms: []string{oidc.EdDSA},
+		PublicKeys: []oidctest.PublicKey{{PublicKey: public, KeyID: "1", Algorithm: oidc.EdDSA}},
+	}
 	p := &Provider{key: private, codes: map[string]url.Values{}}
 	mux := http.NewServeMux()
 	mux.Handle("/", discovery)
@@ -115,9 +118,18 @@ func (p *Provider) redeem(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "bad request: "+r.Form.Encode(), http.StatusBadRequest)
 		return
 	}
-	claims := Claims{"iss": p.URL, "aud": ClientID, "sub": "u1", "exp": time.Now().Add(time.Hour).Unix(), "nonce": request.Get("nonce")}
+	claims := Claims{
+		"iss":   p.URL,
+		"aud":   ClientID,
+		"sub":   "u1",
+		"exp":   time.Now().Add(time.Hour).Unix(),
+		"nonce": request.Get("nonce"),
+	}
 	maps.Copy(claims, p.claims)
 	payload, _ := json.Marshal(claims)
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]string{"access_token": "unused", "id_token": oidctest.SignIDToken(p.key, "1", oidc.EdDSA, string(payload))})
+	_ = json.NewEncoder(w).Encode(map[string]string{
+		"access_token": "unused",
+		"id_token":     oidctest.SignIDToken(p.key, "1", oidc.EdDSA, string(payload)),
+	})
 }

@@ -31,7 +31,12 @@ type Licence struct {
 
 // Identifier returns the licence's 证照标识 (GB/T 36904).
 func (p *PKI) Identifier(l Licence) string {
-	id, err := identifier.NewLicence(cmp.Or(l.Type, Type), cmp.Or(l.Authority, l.Signer.Code), fmt.Sprintf("%011d", l.Serial), 1)
+	id, err := identifier.NewLicence(
+		cmp.Or(l.Type, Type),
+		cmp.Or(l.Authority, l.Signer.Code),
+		fmt.Sprintf("%011d", l.Serial),
+		1,
+	)
 	p.check(err)
 	return id.Text()
 }
@@ -41,12 +46,21 @@ func (p *PKI) Seal(l Licence) ofdtest.Files {
 	p.t.Helper()
 	at := trust.TimeOf(cmp.Or(l.Sealed, p.now.AddDate(-1, 0, 0)))
 	own := l.Signer.Certificate
-	seal := ofdtest.Seal{Version: 4, Maker: cmp.Or(l.Maker, p.Maker).Holder, Signers: [][]byte{own.Raw}, Created: at, From: at, Until: max(at, own.NotAfter)}
+	seal := ofdtest.Seal{
+		Version: 4,
+		Maker:   cmp.Or(l.Maker, p.Maker).Holder,
+		Signers: [][]byte{own.Raw},
+		Created: at,
+		From:    at,
+		Until:   max(at, own.NotAfter),
+	}
 	value := ofdtest.Value{Form: ofdtest.V4, Signer: l.Signer.Holder, Seal: seal.Make(p.t), Time: at}
 	if l.Stamper != nil {
 		value.Stamp = &ofdtest.Stamp{By: l.Stamper.Holder, Time: at}
 	}
-	return ofdtest.Document("证照标识", p.Identifier(l), "持证主体", Holder, "有效期截止日期", "长期").Sign(p.t, ofdtest.Signing{Value: value})
+	return ofdtest.Document(
+		"证照标识", p.Identifier(l), "持证主体", Holder, "有效期截止日期", "长期",
+	).Sign(p.t, ofdtest.Signing{Value: value})
 }
 
 // WriteLicences seals licences with the serials 1 to each for every authority, as dir/CODE-SERIAL.ofd. It creates dir.

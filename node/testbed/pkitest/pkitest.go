@@ -84,7 +84,11 @@ func New(t ofdtest.T, dir string, o Options) *PKI {
 	p.CA = p.Issue(Profile{Name: "Test Licensed CA", From: from, Until: until, Extensions: CAExtensions, By: p.Root})
 	p.Maker = p.Issue(Profile{Name: "示例电子印章系统"})
 	for i := range o.Authorities {
-		p.Authorities = append(p.Authorities, p.Issue(Profile{Name: fmt.Sprintf("示例第%d局", i+1), Code: p.Code("11", i), Partition: i % o.Partitions}))
+		p.Authorities = append(p.Authorities, p.Issue(Profile{
+			Name:      fmt.Sprintf("示例第%d局", i+1),
+			Code:      p.Code("11", i),
+			Partition: i % o.Partitions,
+		}))
 	}
 	return p
 }
@@ -128,13 +132,22 @@ func (p *PKI) Issue(f Profile) *Party {
 		x.KeyFile = f.KeyOf.KeyFile
 		key = []string{"-key", f.KeyOf.KeyFile}
 	}
-	p.openssl(append([]string{"req", "-new", "-config", os.DevNull, "-utf8", "-subj", "/C=CN/CN=" + f.Name, "-sm3", "-sigopt", distID, "-out", "request"}, key...)...)
+	p.openssl(append([]string{
+		"req", "-new", "-config", os.DevNull, "-utf8", "-subj", "/C=CN/CN=" + f.Name, "-sm3", "-sigopt", distID,
+		"-out", "request",
+	}, key...)...)
 	by := []string{"-selfsign", "-keyfile", x.KeyFile}
 	if !f.selfSigned {
 		by = []string{"-cert", f.By.File, "-keyfile", f.By.KeyFile}
 	}
-	p.openssl(append([]string{"ca", "-config", config, "-batch", "-notext", "-preserveDN", "-extensions", "extensions", "-sigopt", distID, "-vfyopt", distID,
-		"-startdate", stamp(f.From), "-enddate", stamp(f.Until), "-in", "request", "-out", x.File}, by...)...)
+	p.openssl(append(
+		[]string{
+			"ca", "-config", config, "-batch", "-notext", "-preserveDN", "-extensions", "extensions",
+			"-sigopt", distID, "-vfyopt", distID, "-startdate", stamp(f.From), "-enddate", stamp(f.Until),
+			"-in", "request", "-out", x.File,
+		},
+		by...,
+	)...)
 	var err error
 	x.Certificate, err = certs.Parse(p.readPEM(x.File))
 	p.check(err)
@@ -148,14 +161,17 @@ func (p *PKI) CRL(partition int, revoked ...*Party) []byte {
 	p.t.Helper()
 	var index strings.Builder
 	for _, x := range revoked {
-		fmt.Fprintf(&index, "R\t%s\t%s,keyCompromise\t%s\tunknown\t/CN=%[3]s\n", stamp(x.Until)[2:], stamp(x.From)[2:], strings.ToUpper(x.Certificate.SerialText))
+		fmt.Fprintf(&index, "R\t%s\t%s,keyCompromise\t%s\tunknown\t/CN=%[3]s\n",
+			stamp(x.Until)[2:], stamp(x.From)[2:], strings.ToUpper(x.Certificate.SerialText))
 	}
 	lines := []string{"authorityKeyIdentifier=keyid"}
 	if p.LDAP != "" {
 		lines = append(lines, "issuingDistributionPoint=critical,@point")
 	}
-	p.openssl("ca", "-config", p.configure(lines, partition, index.String()), "-gencrl", "-crldays", "1", "-crlexts", "extensions", "-sigopt", distID,
-		"-cert", p.CA.File, "-keyfile", p.CA.KeyFile, "-out", "crl")
+	p.openssl(
+		"ca", "-config", p.configure(lines, partition, index.String()), "-gencrl", "-crldays", "1",
+		"-crlexts", "extensions", "-sigopt", distID, "-cert", p.CA.File, "-keyfile", p.CA.KeyFile, "-out", "crl",
+	)
 	return p.readPEM(filepath.Join(p.dir, "crl"))
 }
 
@@ -163,9 +179,19 @@ func (p *PKI) CRL(partition int, revoked ...*Party) []byte {
 func (p *PKI) configure(extensions []string, partition int, index string) string {
 	p.serial++
 	config := "[ca]\ndefault_ca=own\n[own]\ndatabase=index\nserial=serial\ncrlnumber=serial\nnew_certs_dir=.\ndefault_md=sm3\npolicy=policy\n" +
-		"[policy]\ncountryName=optional\ncommonName=supplied\n[point]\nfullname=@names\n[names]\nURI=" + p.Address(partition) +
-		"\n[extensions]\n" + strings.Join(extensions, "\n") + "\n"
-	for name, text := range map[string]string{"openssl.cnf": config, "index": index, "serial": fmt.Sprintf("10%06X\n", p.serial)} {
+		"[policy]\ncountryName=optional\ncommonName=supplied\n[point]\nfullname=@names\n[names]\nURI=" +
+		p.Address(
+			partition,
+		) +
+		"\n[extensions]\n" + strings.Join(
+		extensions,
+		"\n",
+	) + "\n"
+	for name, text := range map[string]string{
+		"openssl.cnf": config,
+		"index":       index,
+		"serial":      fmt.Sprintf("10%06X\n", p.serial),
+	} {
 		p.check(os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600))
 	}
 	return "openssl.cnf"

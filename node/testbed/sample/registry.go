@@ -34,7 +34,11 @@ func RegistryConfig(dir string, w *trusttest.World) consensus.Config {
 }
 
 // StartRegistry runs a registry with RegistryConfig and makes it accept the national lists of w. stop stops and closes it.
-func StartRegistry(ctx context.Context, dir string, w *trusttest.World) (r *consensus.Registry, stop func() error, err error) {
+func StartRegistry(
+	ctx context.Context,
+	dir string,
+	w *trusttest.World,
+) (r *consensus.Registry, stop func() error, err error) {
 	if r, err = consensus.Open(RegistryConfig(dir, w)); err != nil {
 		return nil, nil, err
 	}

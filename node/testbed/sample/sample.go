@@ -74,7 +74,11 @@ func newWorld(cfg Config) *trusttest.World {
 	own.CA = w.Root.Subordinate("sample provincial CA")
 	digits := max(2, len(strconv.Itoa(cfg.Issuers))) // so that the IDs sort numerically
 	for i := 1; i <= cfg.Issuers; i++ {
-		own.AddAuthority(trusttest.Grant{ID: fmt.Sprintf("issuer-%0*d", digits, i), Types: []string{CredentialType}, Operated: i == cfg.Issuers})
+		own.AddAuthority(trusttest.Grant{
+			ID:       fmt.Sprintf("issuer-%0*d", digits, i),
+			Types:    []string{CredentialType},
+			Operated: i == cfg.Issuers,
+		})
 	}
 	own.NewAnchors = append(own.NewAnchors, trusttest.Anchor("ca", own.Authorities[0].Code, own.CA.Certificate))
 	for _, code := range cfg.Neighbours {
@@ -137,7 +141,12 @@ func (p *Province) WaitHead(ctx context.Context) error {
 }
 
 // SetStatus appends one batch that gives all handles the status, effective now.
-func (p *Province) SetStatus(ctx context.Context, a *trusttest.Authority, status statuslog.Status, handles ...trusttest.Handle) (consensus.Receipt, error) {
+func (p *Province) SetStatus(
+	ctx context.Context,
+	a *trusttest.Authority,
+	status statuslog.Status,
+	handles ...trusttest.Handle,
+) (consensus.Receipt, error) {
 	events := make([]statuslog.Event, len(handles))
 	for i, h := range handles {
 		events[i] = trusttest.Event(h, status)

@@ -24,7 +24,9 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 			}
 		}
 		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Authorities: grants}}})
+		f := nodetest.Ready(t, ctx, nodetest.Plan{
+			Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Authorities: grants}},
+		})
 		seed := f.Nodes()[0]
 		police := f.Provinces[home].Authorities[0]
 		var want []api.Address
@@ -38,10 +40,16 @@ func TestWriteFailsOverToADiscoveredNode(t *testing.T) {
 			return nil
 		}))
 
-		c := trusttest.Must(client.New(seed.Client.Base(), client.Config{HTTP: f.HTTP, Discover: []string{"127.0.0.1"}}))
+		c := trusttest.Must(client.New(seed.Client.Base(), client.Config{
+			HTTP:     f.HTTP,
+			Discover: []string{"127.0.0.1"},
+		}))
 		defer c.Close()
 		token := police.Token
-		events := api.Events{Authority: police.Code, Events: []api.Event{{Handle: fmt.Sprintf("%032x", 1), Status: "revoked"}}}
+		events := api.Events{
+			Authority: police.Code,
+			Events:    []api.Event{{Handle: fmt.Sprintf("%032x", 1), Status: "revoked"}},
+		}
 		first, err := c.PushEventsOnce(ctx, token, "key", events)
 		check(err)
 		check(seed.Stop())

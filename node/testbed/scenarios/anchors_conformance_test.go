@@ -171,7 +171,8 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 			l := j.DraftList()
 			l.Anchors = g.anchors(code, subjectOf(t, code))
 			if err := f.Publish(ctx, l); err != nil {
-				t.Fatalf("a list with %d foreign certificates is taken, so that the rest counts: %v", len(g.foreign), err)
+				t.Fatalf("a list with %d foreign certificates is taken, so that the rest counts: %v",
+					len(g.foreign), err)
 			}
 		}
 		var first []api.ProvinceState
@@ -220,11 +221,13 @@ func (g *genuine) pictures(t *testing.T, ctx context.Context, n *nodetest.Node) 
 			continue
 		}
 		if p.Anchors != 2*len(cas) || len(p.Refused) != len(g.foreign) {
-			t.Errorf("%s shows of %s %d anchors and %d refused, want %d and %d", n.Name, p.Province, p.Anchors, len(p.Refused), 2*len(cas), len(g.foreign))
+			t.Errorf("%s shows of %s %d anchors and %d refused, want %d and %d",
+				n.Name, p.Province, p.Anchors, len(p.Refused), 2*len(cas), len(g.foreign))
 		}
 		for _, r := range p.Refused {
 			if r.Code != string(trust.NotChained) || r.ID[:len(foreignAnchor)] != foreignAnchor || r.Detail == "" {
-				t.Errorf("%s shows of %s %+v, want a foreign anchor, %s and why", n.Name, p.Province, r, trust.NotChained)
+				t.Errorf("%s shows of %s %+v, want a foreign anchor, %s and why",
+					n.Name, p.Province, r, trust.NotChained)
 			}
 		}
 		pictures = append(pictures, api.ProvinceState{
@@ -257,8 +260,17 @@ func checkSilent(t *testing.T, ctx context.Context, n *nodetest.Node, code trust
 	if err != nil {
 		t.Fatal(err)
 	}
-	for anchor, want := range map[string]verdict.Finding{namedAnchor: verdict.IssuerInDoubt, silentAnchor: verdict.IssuerInDoubt} {
-		c := qrcode.Claims{Province: code, Anchor: fmt.Sprintf("%s-%03d", anchor, i), Type: genuineType, Authority: subject, Issued: now}
+	for anchor, want := range map[string]verdict.Finding{
+		namedAnchor:  verdict.IssuerInDoubt,
+		silentAnchor: verdict.IssuerInDoubt,
+	} {
+		c := qrcode.Claims{
+			Province:  code,
+			Anchor:    fmt.Sprintf("%s-%03d", anchor, i),
+			Type:      genuineType,
+			Authority: subject,
+			Issued:    now,
+		}
 		_, _ = rand.Read(c.Handle[:])
 		text, err := qrcode.Encode(c, key, [][]byte{der})
 		if err != nil {

@@ -53,7 +53,13 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 		c.Keys.Audit = keyFile
 		c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
 	}
-	f := nodetest.Started(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906", Configure: audited}, {Province: elsewhere}}})
+	f := nodetest.Started(t, ctx, nodetest.Plan{
+		Queries: true,
+		Clusters: []nodetest.ClusterPlan{
+			{Province: home, Store: "gbt36906", Configure: audited},
+			{Province: elsewhere},
+		},
+	})
 	n := f.Clusters[0].Nodes[0]
 	abroad := f.Clusters[1].Nodes[0]
 	token := f.Requesters[home].Token
@@ -67,7 +73,12 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	id, _, err := f.Stores[home].Issue(name, number)
 	check(err)
 	post := func(path, token, body string) {
-		r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.API()+path, strings.NewReader(body)))
+		r := trusttest.Must(http.NewRequestWithContext(
+			ctx,
+			http.MethodPost,
+			"http://"+n.API()+path,
+			strings.NewReader(body),
+		))
 		r.Header.Set("Authorization", "Bearer "+token)
 		check(trusttest.Must(n.HTTP.Do(r)).Body.Close())
 	}
@@ -79,7 +90,12 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	var nonces api.Challenge
 	check(json.Unmarshal(trusttest.Must(n.Client.Raw(ctx, "/v1/session/challenge")), &nonces))
 	signed := func(path, signed, sent string) string {
-		r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+n.API()+path, strings.NewReader(sent)))
+		r := trusttest.Must(http.NewRequestWithContext(
+			ctx,
+			http.MethodPost,
+			"http://"+n.API()+path,
+			strings.NewReader(sent),
+		))
 		check(signer.Sign(r, []byte(signed), nonces.Challenge, time.Now()))
 		resp := trusttest.Must(n.HTTP.Do(r))
 		defer resp.Body.Close()
@@ -90,18 +106,34 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	requester.Name = "li"
 	check(n.Enrol(requester, certificate))
 	signed("/v1/session", "", "")
-	search := `{"data":{"certificateHolderCode":"` + number + `","certificateTypeCode":"` + strings.Split(id, ".")[5] + `"}}`
-	for covered, want := range map[string]string{search: "has not allowed this authority", "{}": "the body does not match"} {
+	search := `{"data":{"certificateHolderCode":"` + number + `","certificateTypeCode":"` +
+		strings.Split(id, ".")[5] + `"}}`
+	for covered, want := range map[string]string{
+		search: "has not allowed this authority",
+		"{}":   "the body does not match",
+	} {
 		if got := signed("/license/national/query", covered, search); !strings.Contains(got, want) {
 			t.Errorf("GB/T 36906 with a signature of %s = %s, want %s", covered, got, want)
 		}
 	}
 
-	trusttest.Must(abroad.Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{Operation: query.Status, Identifier: id}))
+	trusttest.Must(abroad.Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{
+		Operation:  query.Status,
+		Identifier: id,
+	}))
 	keyServer.Stop()
 	trusttest.Must(n.Client.Query(ctx, token, api.Query{Operation: query.Consent, Identifier: id, Purpose: "示例事项"}))
-	trusttest.Must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{Province: home, Name: name, Number: number, Purpose: "示例事项"}))
-	post("/license/national/query?token="+token, "", `{"data":{"certificateHolderCode":"`+number+`","certificateTypeCode":"11100000000013127D001"}}`)
+	trusttest.Must(n.Client.CheckIdentity(ctx, token, api.IdentityCheck{
+		Province: home,
+		Name:     name,
+		Number:   number,
+		Purpose:  "示例事项",
+	}))
+	post(
+		"/license/national/query?token="+token,
+		"",
+		`{"data":{"certificateHolderCode":"`+number+`","certificateTypeCode":"11100000000013127D001"}}`,
+	)
 	post("/v1/session", f.Stores[home].HoldersToken, "")
 	post("/v1/session", "wrong", "")
 	var frame strings.Builder
@@ -117,21 +149,37 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 
 	cfg := trusttest.Must(config.Load(n.ConfigFile))
 	export := func() (r *auditlog.Report, text string) {
-		r, _, err := auditlog.Export(trusttest.Must(server.AuditCheck(cfg, []*sm2sig.PublicKey{key.Public()})), []*sm2sig.PrivateKey{reader},
+		r, _, err := auditlog.Export(
+			trusttest.Must(server.AuditCheck(cfg, []*sm2sig.PublicKey{key.Public()})),
+			[]*sm2sig.PrivateKey{reader},
 			func(r *auditlog.Record) error {
-				text += strings.Join(append([]string{r.Entry.Action, r.Entry.Who, r.Entry.Outcome}, r.Entry.About...), ";") + "\n"
+				text += strings.Join(
+					append([]string{r.Entry.Action, r.Entry.Who, r.Entry.Outcome}, r.Entry.About...),
+					";",
+				) +
+					"\n"
 				return nil
-			})
+			},
+		)
 		check(err)
 		return r, text
 	}
 	r, text := export()
 	for _, want := range []string{
-		"start;.*configuration:" + sm3.Sum(trusttest.Must(os.ReadFile(n.ConfigFile))).String(), "access;.*granted:", "stop;",
-		"POST /v1/trust-lists;;200;document:", "query;330000;answered;.*" + id, "POST /v1/queries;[^;]+;begun;.*" + id,
-		"POST /v1/queries;[^;]+;answered;.*" + id, "POST /v1/identity-checks;[^;]+;answered;.*holder:" + number,
-		"sharing;[^;]+;.*holder:" + number, "POST /v1/session;[^;]+;200", "POST /v1/session;;401",
-		"POST /v1/session;;401;claimed:" + digest, "access;.*granted:li,.*certificate:" + digest, "POST /v1/session;li;200;certificate:" + digest,
+		"start;.*configuration:" + sm3.Sum(trusttest.Must(os.ReadFile(n.ConfigFile))).String(),
+		"access;.*granted:",
+		"stop;",
+		"POST /v1/trust-lists;;200;document:",
+		"query;330000;answered;.*" + id,
+		"POST /v1/queries;[^;]+;begun;.*" + id,
+		"POST /v1/queries;[^;]+;answered;.*" + id,
+		"POST /v1/identity-checks;[^;]+;answered;.*holder:" + number,
+		"sharing;[^;]+;.*holder:" + number,
+		"POST /v1/session;[^;]+;200",
+		"POST /v1/session;;401",
+		"POST /v1/session;;401;claimed:" + digest,
+		"access;.*granted:li,.*certificate:" + digest,
+		"POST /v1/session;li;200;certificate:" + digest,
 		"sharing;li;not-allowed;certificate:" + digest,
 	} {
 		if !r.Proven() || strings.Contains(text, token) || !regexp.MustCompile("(?m)^"+want).MatchString(text) {
@@ -144,7 +192,8 @@ func TestAuditLogWithAKeyServer(t *testing.T) {
 	settings := cfg.AuditSettings()
 	stored := trusttest.Must(os.ReadFile(filepath.Join(settings.Dir, "000000000001.log")))
 	for _, personal := range []string{name, number, id, "示例事项", "127.0.0.1"} {
-		if bytes.Contains(stored, []byte(personal)) || bytes.Contains(stored, []byte(sm3.Sum([]byte(personal)).String())) {
+		if bytes.Contains(stored, []byte(personal)) ||
+			bytes.Contains(stored, []byte(sm3.Sum([]byte(personal)).String())) {
 			t.Errorf("the segment reveals %s", personal)
 		}
 	}

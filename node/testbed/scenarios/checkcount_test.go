@@ -44,7 +44,10 @@ func (w work) matches(want work) bool {
 func TestChecksOfOneRevocation(t *testing.T) {
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		// The periodic exchange would deliver some heads a second time, so it must not occur during the test.
-		plan := pairPlan(nodetest.ClusterPlan{Nodes: 3, Configure: func(c *config.Config) { c.Federation.Exchange = config.Duration(time.Hour) }})
+		plan := pairPlan(nodetest.ClusterPlan{
+			Nodes:     3,
+			Configure: func(c *config.Config) { c.Federation.Exchange = config.Duration(time.Hour) },
+		})
 		plan.Clusters[1].Configure = plan.Clusters[0].Configure
 		p := startPairOf(t, ctx, plan)
 		leader, err := p.Clusters[0].WaitLeader(ctx)
@@ -62,7 +65,12 @@ func TestChecksOfOneRevocation(t *testing.T) {
 			{"three nodes to one, through the leader", p.police, leader, []work{{6, 2, 9, 2, 2}}},
 			{"three nodes to one, through a follower", p.police, follower, []work{{7, 2, 9, 2, 2}}},
 			{"three nodes to one, signed by the operator", p.hospital, leader, []work{{6, 2, 9, 2, 2}}},
-			{"one node to three, received by the leader or by a follower", p.bureau, p.there, []work{{6, 2, 7, 2, 4}, {6, 2, 8, 3, 5}}},
+			{
+				"one node to three, received by the leader or by a follower",
+				p.bureau,
+				p.there,
+				[]work{{6, 2, 7, 2, 4}, {6, 2, 8, 3, 5}},
+			},
 		} {
 			got := countRevocation(t, ctx, p, test.authority, test.through)
 			if !slices.ContainsFunc(test.want, got.matches) {
@@ -73,7 +81,13 @@ func TestChecksOfOneRevocation(t *testing.T) {
 }
 
 // countRevocation revokes a credential and returns the work on its batch and on the first head that pins the batch.
-func countRevocation(t *testing.T, ctx context.Context, p *pair, a *trusttest.Authority, through *nodetest.Node) (w work) {
+func countRevocation(
+	t *testing.T,
+	ctx context.Context,
+	p *pair,
+	a *trusttest.Authority,
+	through *nodetest.Node,
+) (w work) {
 	var mu sync.Mutex
 	steps := map[string][3]int{}
 	stop := probe.Observe(func(step probe.Step, document []byte) {
@@ -110,7 +124,13 @@ func countRevocation(t *testing.T, ctx context.Context, p *pair, a *trusttest.Au
 }
 
 // revokeEverywhere revokes a new credential and waits until every node rejects it.
-func revokeEverywhere(t *testing.T, ctx context.Context, p *pair, a *trusttest.Authority, through *nodetest.Node) (trust.Province, api.Receipt) {
+func revokeEverywhere(
+	t *testing.T,
+	ctx context.Context,
+	p *pair,
+	a *trusttest.Authority,
+	through *nodetest.Node,
+) (trust.Province, api.Receipt) {
 	claims := a.Claims()
 	var receipt api.Receipt
 	var signed []byte

@@ -29,7 +29,11 @@ func TestCrashedNodeKeepsWhatItAcknowledged(t *testing.T) {
 		p := startPair(t, ctx, 1)
 		revoke := func() string {
 			code, handle := p.police.Issue()
-			_, err := p.here.Client.PushBatch(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)))
+			_, err := p.here.Client.PushBatch(
+				ctx,
+				p.police.Token,
+				p.police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
+			)
 			check(err)
 			return code
 		}
@@ -41,7 +45,13 @@ func TestCrashedNodeKeepsWhatItAcknowledged(t *testing.T) {
 		check(copyPrivately(data, image), p.here.Stop(), os.RemoveAll(data), os.Rename(image, data))
 
 		check(p.here.Start(), p.there.Start(), nodetest.WaitReady(ctx, p.here), nodetest.WaitReady(ctx, p.there))
-		wants(t, "after the crash", judge(t, ctx, p.here, verdict.Request{Credential: before}), verdict.Invalid, verdict.CredentialRevoked)
+		wants(
+			t,
+			"after the crash",
+			judge(t, ctx, p.here, verdict.Request{Credential: before}),
+			verdict.Invalid,
+			verdict.CredentialRevoked,
+		)
 		for _, code := range []string{before, revoke()} {
 			becomes(t, ctx, p.there, code, verdict.Invalid, verdict.CredentialRevoked)
 		}

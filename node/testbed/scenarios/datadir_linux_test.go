@@ -41,9 +41,19 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 	links := t.TempDir()
 	elsewhere := trusttest.Must(filepath.EvalSymlinks(t.TempDir()))
 	good := filepath.Join(disk, "data")
-	trusttest.Must(0, errors.Join(os.Symlink(disk, links+"/disk"), os.Symlink(elsewhere, links+"/other"), os.Symlink("absent", links+"/broken")))
+	trusttest.Must(
+		0,
+		errors.Join(
+			os.Symlink(disk, links+"/disk"),
+			os.Symlink(elsewhere, links+"/other"),
+			os.Symlink("absent", links+"/broken"),
+		),
+	)
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home}}}))
+		f := trusttest.Must(nodetest.New(nodetest.Plan{
+			Dir:      t.TempDir(),
+			Clusters: []nodetest.ClusterPlan{{Province: home}},
+		}))
 		defer f.Close()
 		n := f.Nodes()[0]
 		use := func(dir string) *config.Config {
@@ -63,7 +73,13 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 			_, restoreErr := node.Restore(cfg, bytes.NewReader(nil), repair.RestoreOptions{}, n.Logger)
 			_, recoverErr := node.Recover(ctx, cfg, repair.RecoverOptions{}, n.Logger)
 			_, resyncErr := node.Resync(ctx, cfg, "", n.Logger)
-			for what, err := range map[string]error{"Check": checkErr, "Start": n.Start(), "Restore": restoreErr, "Recover": recoverErr, "Resync": resyncErr} {
+			for what, err := range map[string]error{
+				"Check":   checkErr,
+				"Start":   n.Start(),
+				"Restore": restoreErr,
+				"Recover": recoverErr,
+				"Resync":  resyncErr,
+			} {
 				if !errors.Is(err, consensus.ErrWrongDir) || !strings.Contains(err.Error(), advice) {
 					t.Errorf("%s(%s) = %v, want a refusal with %q", what, dir, err, advice)
 				}
@@ -75,7 +91,10 @@ func TestDataOnItsOwnDisk(t *testing.T) {
 		var backup bytes.Buffer
 		trusttest.Must(n.Client.Snapshot(ctx, trusttest.Must(n.AddOperator("operator")), &backup))
 		trusttest.Must(0, n.Stop())
-		trusttest.Must(node.Restore(cfg, bytes.NewReader(backup.Bytes()), repair.RestoreOptions{Force: true, NoOtherProvince: true}, n.Logger))
+		trusttest.Must(node.Restore(cfg, bytes.NewReader(backup.Bytes()), repair.RestoreOptions{
+			Force:           true,
+			NoOtherProvince: true,
+		}, n.Logger))
 		trusttest.Must(0, n.Start())
 		trusttest.Must(f.Clusters[0].WaitLeader(ctx))
 	})

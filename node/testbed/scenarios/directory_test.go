@@ -59,11 +59,17 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 		var backup bytes.Buffer
 		trusttest.Must(here.Client.Snapshot(ctx, token, &backup))
 		code, handle := police.Issue()
-		trusttest.Must(here.Client.PushBatch(ctx, police.Token, police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked))))
+		trusttest.Must(here.Client.PushBatch(
+			ctx,
+			police.Token,
+			police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
+		))
 		mirror := t.TempDir()
 		check(nodetest.Until(ctx, "the stick has the revocation", func() (bool, error) {
-			if errors.Join(files.NewWriter(files.WriterConfig{Dir: written, Source: files.HTTP(here.URL(), f.HTTP, "")}).Once(ctx),
-				f.FillFolder(ctx, written, here.Config.Pin(), mirror)) != nil {
+			if errors.Join(
+				files.NewWriter(files.WriterConfig{Dir: written, Source: files.HTTP(here.URL(), f.HTTP, "")}).Once(ctx),
+				f.FillFolder(ctx, written, here.Config.Pin(), mirror),
+			) != nil {
 				return false, nil
 			}
 			held := trusttest.Must(folder.Open(mirror, folder.Config{}))
@@ -72,7 +78,12 @@ func recoverFromADirectory(t *testing.T, newEpoch bool) {
 
 		whole, _, err := here.ProvinceState(ctx, home)
 		check(err, here.Stop(), os.RemoveAll(here.DataDir()))
-		trusttest.Must(node.Restore(trusttest.Must(config.Load(here.ConfigFile)), bytes.NewReader(backup.Bytes()), repair.RestoreOptions{}, here.Logger))
+		trusttest.Must(node.Restore(
+			trusttest.Must(config.Load(here.ConfigFile)),
+			bytes.NewReader(backup.Bytes()),
+			repair.RestoreOptions{},
+			here.Logger,
+		))
 		check(here.Start())
 		here.Client.Close()
 		if newEpoch {

@@ -65,8 +65,11 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			check(nodetest.Until(ctx, "the warning and the metric follow", func() (bool, error) {
 				node, err := there.Client.Node(ctx)
 				metrics, _ := there.Client.Raw(ctx, "/metrics")
-				warns := slices.ContainsFunc(node.Warnings, func(w string) bool { return strings.Contains(w, "in doubt") })
-				return warns == want && bytes.Contains(metrics, []byte(`hutong_statuses_in_doubt{province="`+home+`"} 1`)) == want, err
+				warns := slices.ContainsFunc(node.Warnings, func(w string) bool {
+					return strings.Contains(w, "in doubt")
+				})
+				return warns == want &&
+					bytes.Contains(metrics, []byte(`hutong_statuses_in_doubt{province="`+home+`"} 1`)) == want, err
 			}))
 		}
 		inDoubt := func() {
@@ -77,21 +80,36 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			if len(got) != 1 || got[0].Status != statuslog.StatusInDoubt {
 				t.Errorf("Status() = %+v, want in doubt", got)
 			}
-			rows := trusttest.Must(client.Feed{Client: there.Client, Token: token, Province: home}.Page(ctx, "", 0)).Changes
+			rows := trusttest.Must(client.Feed{
+				Client:   there.Client,
+				Token:    token,
+				Province: home,
+			}.Page(ctx, "", 0)).Changes
 			if len(rows) == 0 || rows[len(rows)-1].Status != statuslog.StatusInDoubt {
 				t.Errorf("the feed has %+v, want it to end in doubt", rows)
 			}
 			dir := t.TempDir()
-			check(nodetest.Until(ctx, "a new mirror has the doubt", func() (bool, error) { return doubtsByFolder(ctx, f, there, dir, text) }))
-			response := trusttest.Must(there.HTTP.Post(there.Client.Base()+"/v1/offline-pack", "application/json", strings.NewReader(`{"provinces":[{"province":"`+string(home)+`"}]}`)))
-			packed := trusttest.Must(packtest.Of(response.Body).Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now}))
+			check(nodetest.Until(ctx, "a new mirror has the doubt", func() (bool, error) {
+				return doubtsByFolder(ctx, f, there, dir, text)
+			}))
+			response := trusttest.Must(there.HTTP.Post(
+				there.Client.Base()+"/v1/offline-pack",
+				"application/json",
+				strings.NewReader(`{"provinces":[{"province":"`+string(home)+`"}]}`),
+			))
+			packed := trusttest.Must(packtest.Of(response.Body).Judge(
+				verdict.Request{Credential: text},
+				pack.Clock{Now: now, Received: now},
+			))
 			wants(t, "pack", packed, verdict.Indeterminate, verdict.StatusMayHaveChanged)
 			alarm(true)
 		}
 
 		state(1, statuslog.StatusRevoked, verdict.Invalid)
 		l := p.DraftList()
-		l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool { return a.ID == "police" })].StatusKeys = []list.StatusKey{{Key: police.StatusKey.Public(), From: 1}}
+		l.Anchors[slices.IndexFunc(l.Anchors, func(a list.Anchor) bool {
+			return a.ID == "police"
+		})].StatusKeys = []list.StatusKey{{Key: police.StatusKey.Public(), From: 1}}
 		check(f.Publish(ctx, l))
 		inDoubt()
 		state(1, statuslog.StatusValid, verdict.Valid)
@@ -105,19 +123,36 @@ func TestRevocationThatStopsCounting(t *testing.T) {
 			l.Provinces[0].LogState = &national.LogState{Root: p.Tree.Root()}
 		})
 		check(f.Clusters[1].PublishNational(ctx, f.National().Raw))
-		wants(t, "under the old head", judge(t, ctx, there, verdict.Request{Credential: text, AcceptStale: true}), verdict.Indeterminate, verdict.EvidenceUnavailable)
+		wants(
+			t,
+			"under the old head",
+			judge(t, ctx, there, verdict.Request{Credential: text, AcceptStale: true}),
+			verdict.Indeterminate,
+			verdict.EvidenceUnavailable,
+		)
 		next := p.NextList(func(l *list.List) {
 			l.Epoch = 2
 			l.Number = 1
 			l.Previous = trust.Digest{}
 		})
-		check(filestest.NewBase(filestest.Province{National: f.National(), Head: p.NextHead(trust.TimeOf(time.Now()), nil), List: next.Raw}).Write(inbox))
+		check(
+			filestest.NewBase(filestest.Province{
+				National: f.National(),
+				Head:     p.NextHead(trust.TimeOf(time.Now()), nil),
+				List:     next.Raw,
+			}).Write(inbox),
+		)
 		inDoubt()
 	})
 }
 
 // doubtsByFolder brings a mirror's folder up to date from n, and reports whether it leaves the status of a credential in doubt.
-func doubtsByFolder(ctx context.Context, f *nodetest.Federation, n *nodetest.Node, dir, credential string) (bool, error) {
+func doubtsByFolder(
+	ctx context.Context,
+	f *nodetest.Federation,
+	n *nodetest.Node,
+	dir, credential string,
+) (bool, error) {
 	if err := f.FillFolder(ctx, n.URL(), n.Config.Pin(), dir); err != nil {
 		return false, err
 	}

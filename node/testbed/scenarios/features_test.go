@@ -28,7 +28,11 @@ func TestFeaturesThatAreOff(t *testing.T) {
 			"/v1/queries":             http.StatusUnauthorized,
 			"/v1/offline-pack":        http.StatusBadRequest,
 		} {
-			resp, err := f.HTTP.Post("http://"+f.Clusters[0].Nodes[0].API()+path, "application/json", strings.NewReader("{}"))
+			resp, err := f.HTTP.Post(
+				"http://"+f.Clusters[0].Nodes[0].API()+path,
+				"application/json",
+				strings.NewReader("{}"),
+			)
 			if err != nil {
 				t.Fatal(err)
 			}

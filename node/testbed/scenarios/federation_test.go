@@ -72,7 +72,12 @@ func pairPlan(plan nodetest.ClusterPlan) nodetest.Plan {
 				{ID: "hospital", Types: []string{health}, Operated: true}, {ID: "police", Types: []string{licence}},
 			},
 		},
-		{Province: elsewhere, TLCP: plan.TLCP, Types: []string{licence, passport}, Authorities: []trusttest.Grant{{ID: "bureau", Types: []string{licence}}}},
+		{
+			Province:    elsewhere,
+			TLCP:        plan.TLCP,
+			Types:       []string{licence, passport},
+			Authorities: []trusttest.Grant{{ID: "bureau", Types: []string{licence}}},
+		},
 	}}
 }
 
@@ -111,7 +116,14 @@ func wants(t *testing.T, what string, v *verdict.Verdict, result verdict.Result,
 }
 
 // becomes waits until the node returns the given result.
-func becomes(t *testing.T, ctx context.Context, n *nodetest.Node, text string, result verdict.Result, code verdict.Finding) {
+func becomes(
+	t *testing.T,
+	ctx context.Context,
+	n *nodetest.Node,
+	text string,
+	result verdict.Result,
+	code verdict.Finding,
+) {
 	t.Helper()
 	var last *verdict.Verdict
 	err := nodetest.Until(ctx, "the change has travelled", func() (bool, error) {
@@ -146,19 +158,68 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 			{name: "a credential", result: verdict.Valid},
 			{name: "one that its authority's operator speaks for", signer: p.hospital, result: verdict.Valid},
 			{name: "for ever", change: func(c *qrcode.Claims) { c.Expires = 0 }, result: verdict.Valid},
-			{name: "a presentation", change: func(c *qrcode.Claims) {
-				c.Presentation = true
-				c.Expires = c.Issued.Add(2 * time.Hour)
-			}, result: verdict.Valid},
-			{name: "in its last second", in: verdict.Request{ValidAt: now.Add(-10 * time.Minute)}, change: func(c *qrcode.Claims) { c.Expires = now.Add(-10 * time.Minute) }, result: verdict.Valid},
-			{name: "expired", change: func(c *qrcode.Claims) { c.Expires = now.Add(-time.Minute) }, result: verdict.Invalid, code: verdict.Expired},
-			{name: "not yet valid", change: func(c *qrcode.Claims) { c.NotBefore = now.Add(time.Hour) }, result: verdict.Invalid, code: verdict.NotYetValid},
-			{name: "asked about a time before it was issued", in: verdict.Request{ValidAt: now.Add(-2 * time.Hour)}, result: verdict.Invalid, code: verdict.NotYetValid},
-			{name: "a type that the authority was not granted", change: func(c *qrcode.Claims) { c.Type = health }, result: verdict.Indeterminate, code: verdict.TypeNotGranted},
-			{name: "a type that nobody of the province may grant", change: func(c *qrcode.Claims) { c.Type = passport }, result: verdict.Indeterminate, code: verdict.TypeNotGranted},
-			{name: "another authority's code", change: func(c *qrcode.Claims) { c.Authority = p.hospital.Code }, result: verdict.Invalid, code: verdict.AuthorityMismatch},
-			{name: "under another authority's anchor", change: func(c *qrcode.Claims) { c.Anchor = p.hospital.ID }, result: verdict.Invalid, code: verdict.IssuerImpersonated},
-			{name: "an issuer of another province", change: func(c *qrcode.Claims) { c.Province = elsewhere }, result: verdict.Indeterminate, code: verdict.IssuerNotEnrolled},
+			{
+				name: "a presentation",
+				change: func(c *qrcode.Claims) {
+					c.Presentation = true
+					c.Expires = c.Issued.Add(2 * time.Hour)
+				},
+				result: verdict.Valid,
+			},
+			{
+				name:   "in its last second",
+				in:     verdict.Request{ValidAt: now.Add(-10 * time.Minute)},
+				change: func(c *qrcode.Claims) { c.Expires = now.Add(-10 * time.Minute) },
+				result: verdict.Valid,
+			},
+			{
+				name:   "expired",
+				change: func(c *qrcode.Claims) { c.Expires = now.Add(-time.Minute) },
+				result: verdict.Invalid,
+				code:   verdict.Expired,
+			},
+			{
+				name:   "not yet valid",
+				change: func(c *qrcode.Claims) { c.NotBefore = now.Add(time.Hour) },
+				result: verdict.Invalid,
+				code:   verdict.NotYetValid,
+			},
+			{
+				name:   "asked about a time before it was issued",
+				in:     verdict.Request{ValidAt: now.Add(-2 * time.Hour)},
+				result: verdict.Invalid,
+				code:   verdict.NotYetValid,
+			},
+			{
+				name:   "a type that the authority was not granted",
+				change: func(c *qrcode.Claims) { c.Type = health },
+				result: verdict.Indeterminate,
+				code:   verdict.TypeNotGranted,
+			},
+			{
+				name:   "a type that nobody of the province may grant",
+				change: func(c *qrcode.Claims) { c.Type = passport },
+				result: verdict.Indeterminate,
+				code:   verdict.TypeNotGranted,
+			},
+			{
+				name:   "another authority's code",
+				change: func(c *qrcode.Claims) { c.Authority = p.hospital.Code },
+				result: verdict.Invalid,
+				code:   verdict.AuthorityMismatch,
+			},
+			{
+				name:   "under another authority's anchor",
+				change: func(c *qrcode.Claims) { c.Anchor = p.hospital.ID },
+				result: verdict.Invalid,
+				code:   verdict.IssuerImpersonated,
+			},
+			{
+				name:   "an issuer of another province",
+				change: func(c *qrcode.Claims) { c.Province = elsewhere },
+				result: verdict.Indeterminate,
+				code:   verdict.IssuerNotEnrolled,
+			},
 			{
 				name: "in the name of another province's issuer",
 				change: func(c *qrcode.Claims) {
@@ -169,10 +230,30 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 				result: verdict.Invalid,
 				code:   verdict.IssuerImpersonated,
 			},
-			{name: "a province that nobody knows", change: func(c *qrcode.Claims) { c.Province = "440000" }, result: verdict.Indeterminate, code: verdict.IssuerNotEnrolled},
-			{name: "an anchor that nobody knows", change: func(c *qrcode.Claims) { c.Anchor = "nobody" }, result: verdict.Indeterminate, code: verdict.IssuerNotEnrolled},
-			{name: "a key that nobody knows", signer: &stranger, result: verdict.Invalid, code: verdict.IssuerImpersonated},
-			{name: "issued before the authority was granted anything", change: func(c *qrcode.Claims) { c.Issued = p.police.Certificate.NotBefore - 1 }, result: verdict.Invalid, code: verdict.AnchorNotYetGranted},
+			{
+				name:   "a province that nobody knows",
+				change: func(c *qrcode.Claims) { c.Province = "440000" },
+				result: verdict.Indeterminate,
+				code:   verdict.IssuerNotEnrolled,
+			},
+			{
+				name:   "an anchor that nobody knows",
+				change: func(c *qrcode.Claims) { c.Anchor = "nobody" },
+				result: verdict.Indeterminate,
+				code:   verdict.IssuerNotEnrolled,
+			},
+			{
+				name:   "a key that nobody knows",
+				signer: &stranger,
+				result: verdict.Invalid,
+				code:   verdict.IssuerImpersonated,
+			},
+			{
+				name:   "issued before the authority was granted anything",
+				change: func(c *qrcode.Claims) { c.Issued = p.police.Certificate.NotBefore - 1 },
+				result: verdict.Invalid,
+				code:   verdict.AnchorNotYetGranted,
+			},
 		} {
 			signer := test.signer
 			if signer == nil {
@@ -188,8 +269,13 @@ func TestCredentialJudgedElsewhere(t *testing.T) {
 			}
 		}
 		v := judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, p.police.Claims())})
-		if v.Credential == nil || len(v.Credential.Face) != 0 || v.Issuer == nil || v.Issuer.Province != home || v.Issuer.Authority != p.police.Code {
-			t.Errorf("Verify() = credential %+v of issuer %+v, want no face claims and the police of %s", v.Credential, v.Issuer, home)
+		if v.Credential == nil ||
+			len(v.Credential.Face) != 0 ||
+			v.Issuer == nil ||
+			v.Issuer.Province != home ||
+			v.Issuer.Authority != p.police.Code {
+			t.Errorf("Verify() = credential %+v of issuer %+v, want no face claims and the police of %s",
+				v.Credential, v.Issuer, home)
 		}
 		testUnreadable(t, ctx, p)
 		testTampered(t, ctx, p)
@@ -246,7 +332,13 @@ func testTampered(t *testing.T, ctx context.Context, p *pair) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wants(t, "packed again", judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack(cose)}), verdict.Valid, "")
+	wants(
+		t,
+		"packed again",
+		judge(t, ctx, p.there, verdict.Request{Credential: qrcodetest.Pack(cose)}),
+		verdict.Valid,
+		"",
+	)
 	for i := range cose {
 		changed := slices.Clone(cose)
 		changed[i] ^= 1 << (i % 8)
@@ -286,9 +378,20 @@ func TestStatusTravels(t *testing.T) {
 		becomes(t, ctx, p.there, text, verdict.Valid, "")
 		last := push(statuslog.StatusRevoked)
 		becomes(t, ctx, p.there, text, verdict.Invalid, verdict.CredentialRevoked)
-		wants(t, "at home", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Invalid, verdict.CredentialRevoked)
-		if first.Number != 1 || first.Position != 0 || last.Number != 3 || last.Position != 2 || last.Index <= first.Index {
-			t.Errorf("receipts = %+v and %+v, want numbers 1 and 3 at positions 0 and 2, and a rising index", first, last)
+		wants(
+			t,
+			"at home",
+			judge(t, ctx, p.here, verdict.Request{Credential: text}),
+			verdict.Invalid,
+			verdict.CredentialRevoked,
+		)
+		if first.Number != 1 ||
+			first.Position != 0 ||
+			last.Number != 3 ||
+			last.Position != 2 ||
+			last.Index <= first.Index {
+			t.Errorf("receipts = %+v and %+v, want numbers 1 and 3 at positions 0 and 2, and a rising index",
+				first, last)
 		}
 		before := judge(t, ctx, p.there, verdict.Request{Credential: text, ValidAt: claims.Issued.Add(time.Minute)})
 		wants(t, "before it was suspended", before, verdict.Valid, "")
@@ -297,7 +400,10 @@ func TestStatusTravels(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(status.Statuses) != 1 || status.Statuses[0].Status != statuslog.StatusRevoked || status.Statuses[0].Authority != p.police.Code || status.Log.Size != 3 {
+		if len(status.Statuses) != 1 ||
+			status.Statuses[0].Status != statuslog.StatusRevoked ||
+			status.Statuses[0].Authority != p.police.Code ||
+			status.Log.Size != 3 {
 			t.Errorf("Status() = %+v, want revoked by the police in a log of 3", status)
 		}
 		testOperated(t, ctx, p)
@@ -308,7 +414,10 @@ func TestStatusTravels(t *testing.T) {
 func testOperated(t *testing.T, ctx context.Context, p *pair) {
 	claims := p.hospital.Claims()
 	text := issue(t, p.hospital, claims)
-	in := api.Events{Authority: p.hospital.Code, Events: []api.Event{{Handle: hex.EncodeToString(claims.Handle[:]), Status: "吊销", Reason: "测试"}}}
+	in := api.Events{
+		Authority: p.hospital.Code,
+		Events:    []api.Event{{Handle: hex.EncodeToString(claims.Handle[:]), Status: "吊销", Reason: "测试"}},
+	}
 	receipt, err := p.here.Client.PushEvents(ctx, p.hospital.Token, in)
 	if err != nil {
 		t.Fatal(err)
@@ -355,14 +464,32 @@ func TestIssuerWithdrawn(t *testing.T) {
 			t.Fatal(err)
 		}
 		becomes(t, ctx, p.there, newText, verdict.Invalid, verdict.AnchorWithdrawn)
-		wants(t, "issued before", judge(t, ctx, p.there, verdict.Request{Credential: oldText}), verdict.Valid, verdict.AnchorWithdrawnLater)
+		wants(
+			t,
+			"issued before",
+			judge(t, ctx, p.there, verdict.Request{Credential: oldText}),
+			verdict.Valid,
+			verdict.AnchorWithdrawnLater,
+		)
 
 		over := p.police.Claims()
 		over.Anchor = greedy.ID
 		over.Authority = greedy.Authority
-		wants(t, "under an anchor that asks for too much", judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, over)}), verdict.Indeterminate, verdict.AnchorRefused)
+		wants(
+			t,
+			"under an anchor that asks for too much",
+			judge(t, ctx, p.there, verdict.Request{Credential: issue(t, p.police, over)}),
+			verdict.Indeterminate,
+			verdict.AnchorRefused,
+		)
 		hospital := issue(t, p.hospital, p.hospital.Claims())
-		wants(t, "the rest of that list", judge(t, ctx, p.there, verdict.Request{Credential: hospital}), verdict.Valid, "")
+		wants(
+			t,
+			"the rest of that list",
+			judge(t, ctx, p.there, verdict.Request{Credential: hospital}),
+			verdict.Valid,
+			"",
+		)
 	})
 }
 
@@ -393,7 +520,13 @@ func TestSubjectsDecide(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		wants(t, "a CA with empty subjects", judge(t, ctx, p.there, verdict.Request{Credential: text}), verdict.Indeterminate, verdict.IssuerNotEnrolled)
+		wants(
+			t,
+			"a CA with empty subjects",
+			judge(t, ctx, p.there, verdict.Request{Credential: text}),
+			verdict.Indeterminate,
+			verdict.IssuerNotEnrolled,
+		)
 
 		l := p.lists.DraftList()
 		l.Anchors[0].CredentialTypes = []string{licence}

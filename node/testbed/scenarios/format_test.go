@@ -51,19 +51,37 @@ func TestProvincesWithTwoPrograms(t *testing.T) {
 		reads := func(n *nodetest.Node, here, there uint64) func() (bool, error) {
 			return func() (bool, error) {
 				s, err := n.Client.Federation(ctx, "")
-				return err == nil && len(s.Provinces) == 2 && s.Provinces[0].FormatVersion == here && s.Provinces[1].FormatVersion == there, nil
+				return err == nil &&
+					len(s.Provinces) == 2 &&
+					s.Provinces[0].FormatVersion == here &&
+					s.Provinces[1].FormatVersion == there, nil
 			}
 		}
 		wait("what the provinces read, at home", reads(p.here, next, next-1))
 		wait("what the provinces read, elsewhere", reads(p.there, next, next-1))
 
 		// A mirror counts like a node, also for the provinces that never hear from it.
-		mirror := trusttest.Must(p.here.AddToken(access.Principal{Role: access.RoleMirror, Name: "pudong", Region: "310115"}))
+		mirror := trusttest.Must(p.here.AddToken(access.Principal{
+			Role:   access.RoleMirror,
+			Name:   "pudong",
+			Region: "310115",
+		}))
 		report := func(release string, version uint64) int {
-			body := trusttest.Must(json.Marshal(api.MirrorReport{Release: release, FormatVersion: version, Heads: []api.MirrorHead{}}))
-			r := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, p.here.URL()+tracker.ReportPath, bytes.NewReader(body)))
+			body := trusttest.Must(json.Marshal(api.MirrorReport{
+				Release:       release,
+				FormatVersion: version,
+				Heads:         []api.MirrorHead{},
+			}))
+			r := trusttest.Must(http.NewRequestWithContext(
+				ctx,
+				http.MethodPost,
+				p.here.URL()+tracker.ReportPath,
+				bytes.NewReader(body),
+			))
 			r.Header = http.Header{"Authorization": {"Bearer " + mirror}, "Content-Type": {"application/json"}}
-			response := trusttest.Must((&http.Transport{DialContext: p.Network.DialContext, DisableKeepAlives: true}).RoundTrip(r))
+			response := trusttest.Must(
+				(&http.Transport{DialContext: p.Network.DialContext, DisableKeepAlives: true}).RoundTrip(r),
+			)
 			defer response.Body.Close()
 			return response.StatusCode
 		}

@@ -35,9 +35,12 @@ func startTwoIssuers(t *testing.T, ctx context.Context) twoIssuers {
 	f := nodetest.Started(t, ctx, nodetest.Plan{
 		Queries: true,
 		Clusters: []nodetest.ClusterPlan{{
-			Province:    home,
-			Store:       "gbt36906",
-			Authorities: []trusttest.Grant{{ID: "a", Types: types, Operated: true}, {ID: "b", Types: types, Operated: true}},
+			Province: home,
+			Store:    "gbt36906",
+			Authorities: []trusttest.Grant{
+				{ID: "a", Types: types, Operated: true},
+				{ID: "b", Types: types, Operated: true},
+			},
 		}},
 	})
 	w := twoIssuers{t, ctx, f, f.Nodes()[0], f.Provinces[home].Authorities[0], f.Provinces[home].Authorities[1]}
@@ -79,13 +82,22 @@ func TestADoubtIsNotClearedCheaply(t *testing.T) {
 		p := w.f.Provinces[home]
 		now := trust.TimeOf(time.Now())
 		stolen, _ := w.a.Issue()
-		older := p.CA.CRL(certs.CRLTemplate{Number: big.NewInt(1), ThisUpdate: now - 600, NextUpdate: now + trusttest.Day})
+		older := p.CA.CRL(certs.CRLTemplate{
+			Number:     big.NewInt(1),
+			ThisUpdate: now - 600,
+			NextUpdate: now + trusttest.Day,
+		})
 		newer := p.CA.CRL(certs.CRLTemplate{
 			Number:     big.NewInt(2),
 			ThisUpdate: now - 60,
 			NextUpdate: now + trusttest.Day,
 			Entries: []certs.RevokedEntry{
-				{SerialDER: w.a.Certificate.SerialDER, Revoked: now - 60, Invalid: now - trusttest.Day, Reason: certs.KeyCompromise},
+				{
+					SerialDER: w.a.Certificate.SerialDER,
+					Revoked:   now - 60,
+					Invalid:   now - trusttest.Day,
+					Reason:    certs.KeyCompromise,
+				},
 			},
 		})
 		trusttest.Must(w.n.Client.ImportCRL(w.ctx, w.a.Token, newer))
@@ -121,11 +133,19 @@ func TestOneAuthorityOwnsAnIdentifier(t *testing.T) {
 		w.refused("a look-up of it", err, "unknown-authority")
 
 		claims := w.b.Claims()
-		copy(claims.Handle[:], trusttest.Must(hex.DecodeString(trusttest.Must(w.n.Client.LookupStatus(w.ctx, w.a.Token, lookUp)).Handle)))
+		copy(
+			claims.Handle[:],
+			trusttest.Must(hex.DecodeString(trusttest.Must(w.n.Client.LookupStatus(w.ctx, w.a.Token, lookUp)).Handle)),
+		)
 		claims.Face = []credential.Claim{{Name: "证照标识", Value: id}}
 		w.want("a code with it", w.b.Encode(claims), verdict.AuthorityMismatch)
 
-		id = trusttest.Must(identifier.NewLicence(nodetest.LicenceType, trusttest.AuthorityCode(home, 77), "X1", 1)).Text()
+		id = trusttest.Must(identifier.NewLicence(
+			nodetest.LicenceType,
+			trusttest.AuthorityCode(home, 77),
+			"X1",
+			1,
+		)).Text()
 		trusttest.Must(w.push(w.b, "unlisted", api.Event{Identifier: id, Status: "revoked"}))
 		query := api.Query{Operation: query.Status, Identifier: id, Province: home}
 		a := trusttest.Must(w.n.Client.Query(w.ctx, w.f.Requesters[home].Token, query))

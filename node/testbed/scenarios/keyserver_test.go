@@ -105,7 +105,11 @@ func startHeld(t *testing.T, ctx context.Context, nodes int, tlcp bool) (*pair, 
 }
 
 func examine(ctx context.Context, n *nodetest.Node) *doctor.Report {
-	return doctor.Examine(ctx, doctor.Options{Node: n.URL(), Client: connect.Config{Dial: n.Host.Network.DialContext}, Now: trust.TimeOf(time.Now())})
+	return doctor.Examine(ctx, doctor.Options{
+		Node:   n.URL(),
+		Client: connect.Config{Dial: n.Host.Network.DialContext},
+		Now:    trust.TimeOf(time.Now()),
+	})
 }
 
 func awaitKeyServerWarning(t *testing.T, ctx context.Context, n *nodetest.Node, want bool) {
@@ -145,16 +149,33 @@ func TestNodeOutlivesItsKeyServer(t *testing.T) {
 				h.Stop()
 			}
 			awaitKeyServerWarning(t, ctx, p.here, true)
-			wants(t, "without a key server", judge(t, ctx, p.here, verdict.Request{Credential: text}), verdict.Valid, "")
-			trusttest.Must(p.here.Client.PushBatch(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))
+			wants(
+				t,
+				"without a key server",
+				judge(t, ctx, p.here, verdict.Request{Credential: text}),
+				verdict.Valid,
+				"",
+			)
+			trusttest.Must(p.here.Client.PushBatch(
+				ctx,
+				p.police.Token,
+				p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked)),
+			))
 			becomes(t, ctx, p.here, text, verdict.Invalid, verdict.CredentialRevoked)
 			push := func() error {
 				events := []api.Event{{Handle: hex.EncodeToString(operated.Handle[:]), Status: "revoked"}}
-				_, err := p.here.Client.PushEvents(ctx, p.hospital.Token, api.Events{Authority: p.hospital.Code, Events: events})
+				_, err := p.here.Client.PushEvents(ctx, p.hospital.Token, api.Events{
+					Authority: p.hospital.Code,
+					Events:    events,
+				})
 				return err
 			}
 			refused(t, ctx, p, []refusal{{"events", push, 503, "busy"}})
-			response := trusttest.Must(p.HTTP.Post("http://"+p.here.API()+"/v1/verify/receipt", "text/plain", strings.NewReader(text)))
+			response := trusttest.Must(p.HTTP.Post(
+				"http://"+p.here.API()+"/v1/verify/receipt",
+				"text/plain",
+				strings.NewReader(text),
+			))
 			response.Body.Close()
 			if response.StatusCode != 503 {
 				t.Errorf("a receipt: %s, want 503", response.Status)
@@ -201,7 +222,11 @@ func testHandOver(t *testing.T, tlcp bool) {
 	leader := trusttest.Must(p.Clusters[0].WaitLeader(ctx))
 	claims := p.police.Claims()
 	keyServers[leader].Stop()
-	trusttest.Must(leader.Client.PushBatch(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))
+	trusttest.Must(leader.Client.PushBatch(
+		ctx,
+		p.police.Token,
+		p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked)),
+	))
 	becomes(t, ctx, p.there, issue(t, p.police, claims), verdict.Invalid, verdict.CredentialRevoked)
 	awaitKeyServerWarning(t, ctx, leader, true)
 }
@@ -223,7 +248,11 @@ func TestTLCPClusterKeepsItsLeaderWithoutAnyKeyServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	trusttest.Must(leader.Client.PushBatch(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))))
+	trusttest.Must(leader.Client.PushBatch(
+		ctx,
+		p.police.Token,
+		p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked)),
+	))
 	becomes(t, ctx, leader, issue(t, p.police, claims), verdict.Invalid, verdict.CredentialRevoked)
 }
 
@@ -245,7 +274,12 @@ func TestRestoreBelowAHighWaterMark(t *testing.T) {
 	}), p.there.Stop())
 	awaitHeads(t, ctx, p.here) // that nobody receives
 	must(p.here.Stop(), os.RemoveAll(p.here.DataDir()))
-	trusttest.Must(node.Restore(trusttest.Must(config.Load(p.here.ConfigFile)), bytes.NewReader(backup.Bytes()), repair.RestoreOptions{}, p.here.Logger))
+	trusttest.Must(node.Restore(
+		trusttest.Must(config.Load(p.here.ConfigFile)),
+		bytes.NewReader(backup.Bytes()),
+		repair.RestoreOptions{},
+		p.here.Logger,
+	))
 	must(p.there.Start(), p.here.Start(), nodetest.Until(ctx, "the doctor names the way out", func() (bool, error) {
 		report := examine(ctx, p.here)
 		return strings.Contains(fmt.Sprint(report.Findings), "keys repair"), nil

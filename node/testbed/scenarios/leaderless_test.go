@@ -26,7 +26,10 @@ func TestWithoutLeader(t *testing.T) {
 		operated := p.hospital.Claims()
 		text := issue(t, p.police, claims)
 		signed := p.police.NextBatch(trusttest.Event(claims.Handle, statuslog.StatusRevoked))
-		events := api.Events{Authority: p.hospital.Code, Events: []api.Event{{Handle: hex.EncodeToString(operated.Handle[:]), Status: "revoked"}}}
+		events := api.Events{
+			Authority: p.hospital.Code,
+			Events:    []api.Event{{Handle: hex.EncodeToString(operated.Handle[:]), Status: "revoked"}},
+		}
 		raw, err := p.lists.DraftList().Sign(p.lists.ListKey())
 		if err != nil {
 			t.Fatal(err)

@@ -89,13 +89,16 @@ func TestTLCPListeners(t *testing.T) {
 	}
 
 	reused := false
-	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { reused = c.Reused }})
+	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
+		GotConn: func(c httptrace.GotConnInfo) { reused = c.Reused },
+	})
 	req := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, "https://"+console+"/v1/session", nil))
 	req.Header.Set("Authorization", "Bearer "+token)
 	resp := trusttest.Must(officer.RoundTrip(req))
 	resp.Body.Close()
 	if c := resp.Cookies(); len(c) != 1 || !c[0].Secure || !strings.HasPrefix(c[0].Name, "__Host-") || !reused {
-		t.Errorf("signing in = %s with cookies %v, reused %t; want a secure cookie on the open connection", resp.Status, c, reused)
+		t.Errorf("signing in = %s with cookies %v, reused %t; want a secure cookie on the open connection",
+			resp.Status, c, reused)
 	}
 
 	cfg := trusttest.Must(config.Load(nodes[0].ConfigFile))

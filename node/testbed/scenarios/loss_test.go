@@ -82,7 +82,12 @@ func TestLosingACluster(t *testing.T) {
 func startLoss(ctx context.Context, t *testing.T, watching context.Context) *loss {
 	t.Helper()
 	f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-		{Province: home, Nodes: 3, Types: []string{licence}, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}}},
+		{
+			Province:    home,
+			Nodes:       3,
+			Types:       []string{licence},
+			Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}}},
+		},
 		{Province: elsewhere}, {Province: "440000"},
 	}})
 	if err := f.PublishAll(ctx); err != nil {
@@ -167,7 +172,10 @@ func (l *loss) push(ctx context.Context) {
 		l.keep(receipt, signed, err)
 		var problem *client.ProblemError
 		if errors.As(err, &problem) && problem.Expected > 0 {
-			b := l.police.DraftBatch(l.police.Number+1, trusttest.Event(l.police.Claims().Handle, statuslog.StatusRevoked))
+			b := l.police.DraftBatch(
+				l.police.Number+1,
+				trusttest.Event(l.police.Claims().Handle, statuslog.StatusRevoked),
+			)
 			b.Number = problem.Expected
 			if signed, err = b.Sign(l.police.StatusKey); err != nil {
 				l.t.Fatal(err)

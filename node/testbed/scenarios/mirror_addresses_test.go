@@ -45,14 +45,31 @@ func TestAddressList(t *testing.T) {
 		m := w.mirror("pudong", func(m *nodetest.Node) {
 			m.Config.API.Region = "310115"
 			m.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
-			want = append(want, api.Address{Name: "pudong", URL: "http://" + m.Config.API.Listen, Mirror: true, Region: "310115"})
-			trusttest.Must(w.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "pudong", Region: "310115", Address: want[1].URL}))
-			trusttest.Must(w.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "unlisted", Region: "310101"}))
+			want = append(want, api.Address{
+				Name:   "pudong",
+				URL:    "http://" + m.Config.API.Listen,
+				Mirror: true,
+				Region: "310115",
+			})
+			trusttest.Must(w.node.AddToken(access.Principal{
+				Role:    access.RoleMirror,
+				Name:    "pudong",
+				Region:  "310115",
+				Address: want[1].URL,
+			}))
+			trusttest.Must(w.node.AddToken(access.Principal{
+				Role:   access.RoleMirror,
+				Name:   "unlisted",
+				Region: "310101",
+			}))
 			w.awaitAddresses(w.node, api.Responder{Region: "310000", Fresh: true}, want...)
 		}, w.node.Client.Base())
 		w.awaitAddresses(m, api.Responder{Mirror: true, Region: "310115", Fresh: true}, want...)
 
-		c := trusttest.Must(client.New(w.node.Client.Base(), client.Config{HTTP: w.HTTP, Discover: []string{"127.0.0.1"}}))
+		c := trusttest.Must(client.New(w.node.Client.Base(), client.Config{
+			HTTP:     w.HTTP,
+			Discover: []string{"127.0.0.1"},
+		}))
 		defer c.Close()
 		code, _ := w.police.Issue()
 		for _, after := range []func() error{w.node.Stop, m.Stop} {

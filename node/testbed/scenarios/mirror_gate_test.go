@@ -40,7 +40,9 @@ func TestRevocationPassesADirectory(t *testing.T) {
 		web.Start()
 		t.Cleanup(web.Close)
 		start := func(name, publish, upstream string) *nodetest.Node {
-			m := trusttest.Must(f.StartMirror(name, func(m *nodetest.Node) { m.Config.Mirror.Publish = publish }, upstream))
+			m := trusttest.Must(f.StartMirror(name, func(m *nodetest.Node) {
+				m.Config.Mirror.Publish = publish
+			}, upstream))
 			t.Cleanup(func() { _ = m.Stop() })
 			return m
 		}

@@ -35,7 +35,11 @@ func newLoneWorld(t *testing.T, ctx context.Context) *loneWorld {
 	w := &loneWorld{world: newWorld(t, ctx)}
 	w.token = trusttest.Must(w.node.AddOperator("operator"))
 	file := filepath.Join(t.TempDir(), "city.token")
-	w.must(os.WriteFile(file, []byte(trusttest.Must(w.node.AddToken(access.Principal{Role: access.RoleMirror, Name: "city", Region: "310100"}))), 0o600))
+	w.must(os.WriteFile(file, []byte(trusttest.Must(w.node.AddToken(access.Principal{
+		Role:   access.RoleMirror,
+		Name:   "city",
+		Region: "310100",
+	}))), 0o600))
 	w.city = w.mirror("city", func(m *nodetest.Node) {
 		m.Config.Mirror.Home = []string{w.node.URL()}
 		m.Config.Mirror.TokenFile = file
@@ -47,7 +51,12 @@ func newLoneWorld(t *testing.T, ctx context.Context) *loneWorld {
 // restore restores the node, and returns the mirrors that the report of its recovery names.
 func (w *loneWorld) restore(afterStart ...func() error) []string {
 	w.must(errors.Join(w.node.Stop(), os.RemoveAll(w.node.DataDir())))
-	trusttest.Must(node.Restore(trusttest.Must(config.Load(w.node.ConfigFile)), bytes.NewReader(w.backup.Bytes()), repair.RestoreOptions{NoOtherProvince: true}, w.node.Logger))
+	trusttest.Must(node.Restore(
+		trusttest.Must(config.Load(w.node.ConfigFile)),
+		bytes.NewReader(w.backup.Bytes()),
+		repair.RestoreOptions{NoOtherProvince: true},
+		w.node.Logger,
+	))
 	w.must(w.node.Start())
 	for _, step := range afterStart {
 		w.must(step())
@@ -86,7 +95,12 @@ func TestRecoveryTakesAMirrorsCopy(t *testing.T) {
 		}
 
 		// Outside a recovery, a mirror can hand in nothing.
-		req := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, w.node.URL()+tracker.CopyPath, bytes.NewReader([]byte(`{"level":0,"index":0}`))))
+		req := trusttest.Must(http.NewRequestWithContext(
+			ctx,
+			http.MethodPost,
+			w.node.URL()+tracker.CopyPath,
+			bytes.NewReader([]byte(`{"level":0,"index":0}`)),
+		))
 		req.Header.Set("Content-Type", "application/json")
 		req.Header.Set("Authorization", "Bearer "+string(trusttest.Must(os.ReadFile(w.city.Config.Mirror.TokenFile))))
 		resp := trusttest.Must(w.node.HTTP.Do(req))

@@ -58,7 +58,11 @@ func (w *world) mirror(name string, change func(*nodetest.Node), upstreams ...st
 
 func (w *world) revoked() string {
 	code, handle := w.police.Issue()
-	_, err := w.node.Client.PushBatch(w.ctx, w.police.Token, w.police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)))
+	_, err := w.node.Client.PushBatch(
+		w.ctx,
+		w.police.Token,
+		w.police.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
+	)
 	w.must(err)
 	return code
 }
@@ -129,8 +133,16 @@ func TestChain(t *testing.T) {
 		}
 		status := "/v1/credentials/status?province=310000&handle=" + hex.EncodeToString(handle[:])
 		for _, request := range []string{
-			"POST /v1/verify/receipt", "POST /v1/verify?consistency=linearizable", "POST /v1/verify?index=1", "GET " + status + "&index=1",
-			"POST /v1/status-batches", "POST /v1/national-list", "POST /v1/offline-pack", "GET /v1/authority/batches", "GET /v1/snapshot", "POST /CertShare/x",
+			"POST /v1/verify/receipt",
+			"POST /v1/verify?consistency=linearizable",
+			"POST /v1/verify?index=1",
+			"GET " + status + "&index=1",
+			"POST /v1/status-batches",
+			"POST /v1/national-list",
+			"POST /v1/offline-pack",
+			"GET /v1/authority/batches",
+			"GET /v1/snapshot",
+			"POST /CertShare/x",
 		} {
 			method, path, _ := strings.Cut(request, " ")
 			got, code := w.problemOf(far, method, path, valid)
@@ -143,8 +155,10 @@ func TestChain(t *testing.T) {
 		if code != api.NodeOnly {
 			t.Errorf("a look-up by identifier = %d %s, want %s", got, code, api.NodeOnly)
 		}
-		for _, path := range []string{status, "/v1/national-list", "/v1/credential-types", "/v1/country", "/v1/country/members/310000",
-			"/v1/trust-lists", "/v1/trust-lists/310000", "/v1/heads", "/livez", "/metrics", "/console/"} {
+		for _, path := range []string{
+			status, "/v1/national-list", "/v1/credential-types", "/v1/country", "/v1/country/members/310000",
+			"/v1/trust-lists", "/v1/trust-lists/310000", "/v1/heads", "/livez", "/metrics", "/console/",
+		} {
 			if got, code := w.problemOf(far, http.MethodGet, path, ""); got != http.StatusOK {
 				t.Errorf("GET %s = %d %s, want 200", path, got, code)
 			}
@@ -173,8 +187,12 @@ func TestCutOff(t *testing.T) {
 		m.Clock = func() time.Time { return time.Now().Add(2 * time.Hour) }
 		w.must(m.Start())
 		state := w.awaitState(m, "the mirror misses its upstream", disconnected)
-		if state.Kind != api.KindMirror || state.Province != "310000" || state.Mirror.AgeSeconds < 7200 || len(state.Warnings) == 0 {
-			t.Errorf("two hours later the state is %+v with %+v, want a mirror with old data and a warning", state, state.Mirror)
+		if state.Kind != api.KindMirror ||
+			state.Province != "310000" ||
+			state.Mirror.AgeSeconds < 7200 ||
+			len(state.Warnings) == 0 {
+			t.Errorf("two hours later the state is %+v with %+v, want a mirror with old data and a warning",
+				state, state.Mirror)
 		}
 		w.must(m.Ready(w.ctx))
 		if v := w.judge(m, valid); v.Result != verdict.Indeterminate || !v.Has(verdict.StaleHead) {
@@ -184,7 +202,8 @@ func TestCutOff(t *testing.T) {
 		w.must(errors.Join(m.Stop(), os.RemoveAll(filepath.Join(m.DataDir(), "registry")), m.Start()))
 		got, code := w.problemOf(m, http.MethodPost, "/v1/verify", valid)
 		if got != http.StatusServiceUnavailable || code != "not-ready" || m.Ready(w.ctx) == nil {
-			t.Errorf("without data POST /v1/verify = %d %s, want 503 not-ready from a mirror that is not ready", got, code)
+			t.Errorf("without data POST /v1/verify = %d %s, want 503 not-ready from a mirror that is not ready",
+				got, code)
 		}
 	})
 }
@@ -193,7 +212,9 @@ func TestWrongPin(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		w := newWorld(t, ctx)
-		m := w.mirror("mirror", func(m *nodetest.Node) { m.Config.NationalPin = trust.Digest{1}.String() }, w.node.URL())
+		m := w.mirror("mirror", func(m *nodetest.Node) {
+			m.Config.NationalPin = trust.Digest{1}.String()
+		}, w.node.URL())
 		w.awaitState(m, "the mirror refuses its upstream", disconnected)
 		if ready, text, err := m.Client.Ready(w.ctx); ready || err != nil || !strings.Contains(text, "federation") {
 			t.Errorf("Ready() = %t, %q, %v, want a text about another federation", ready, text, err)

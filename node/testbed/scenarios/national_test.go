@@ -18,7 +18,10 @@ import (
 func TestPinnedListIsAccepted(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home}}}))
+		f := trusttest.Must(nodetest.New(nodetest.Plan{
+			Dir:      t.TempDir(),
+			Clusters: []nodetest.ClusterPlan{{Province: home}},
+		}))
 		defer f.Close()
 		put := func(n *nodetest.Node, list []byte) {
 			dir := filepath.Dir(n.ConfigFile)
@@ -37,10 +40,19 @@ func TestPinnedListIsAccepted(t *testing.T) {
 		m := trusttest.Must(f.StartMirror("mirror", func(m *nodetest.Node) { put(m, pinned) }, t.TempDir()))
 		defer m.Stop()
 		for _, server := range []*nodetest.Node{n, m} {
-			trusttest.Must(0, localnet.Retry(ctx, "the national list at "+server.Name, localnet.Timeout, func(ctx context.Context) error {
-				_, _, err := server.ProvinceState(ctx, home)
-				return err
-			}, server))
+			trusttest.Must(
+				0,
+				localnet.Retry(
+					ctx,
+					"the national list at "+server.Name,
+					localnet.Timeout,
+					func(ctx context.Context) error {
+						_, _, err := server.ProvinceState(ctx, home)
+						return err
+					},
+					server,
+				),
+			)
 		}
 	})
 }

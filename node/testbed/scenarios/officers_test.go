@@ -110,7 +110,8 @@ func TestOfficers(t *testing.T) {
 				Province: home,
 				Nodes:    3,
 				Authorities: []trusttest.Grant{
-					{ID: "police", Types: []string{licence}, Operated: true}, {ID: "hospital", Types: []string{health}, Operated: true},
+					{ID: "police", Types: []string{licence}, Operated: true},
+					{ID: "hospital", Types: []string{health}, Operated: true},
 				},
 			},
 			{Province: elsewhere},
@@ -118,16 +119,29 @@ func TestOfficers(t *testing.T) {
 		nodes := f.Clusters[0].Nodes
 		authorities := f.Provinces[home].Authorities
 		add := func(name string, n *nodetest.Node) officer {
-			return officer{t, n, trusttest.Must(n.AddToken(access.Principal{Name: name, Authority: authorities[0].Code}))}
+			return officer{
+				t,
+				n,
+				trusttest.Must(n.AddToken(access.Principal{Name: name, Authority: authorities[0].Code})),
+			}
 		}
-		o := officers{t, authorities[0], add("li", nodes[0]), add("wang", nodes[1]), add("zhao", nodes[2]), officer{t, nodes[0], authorities[1].Token}}
+		o := officers{
+			t,
+			authorities[0],
+			add("li", nodes[0]),
+			add("wang", nodes[1]),
+			add("zhao", nodes[2]),
+			officer{t, nodes[0], authorities[1].Token},
+		}
 		rule := f.Provinces[home].DraftList()
 		rule.ApprovalAbove = 100
 		if err := cmp.Or(f.Publish(ctx, rule), f.PublishAll(ctx)); err != nil {
 			t.Fatal(err)
 		}
 		for _, n := range nodes {
-			o.li.until("the tokens are loaded", func() bool { return officer{t, n, o.zhao.token}.call("authority", nil, nil) == "ok" })
+			o.li.until("the tokens are loaded", func() bool {
+				return officer{t, n, o.zhao.token}.call("authority", nil, nil) == "ok"
+			})
 		}
 		file := filepath.Join(t.TempDir(), "wang.pem")
 		certificate := trusttest.Must(login.Create(file, "wang", 1, nodetest.Protector))
@@ -135,10 +149,26 @@ func TestOfficers(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.wang.token = trusttest.Must(login.Load(file, home, nodetest.Protector))
-		machine := officer{t, nodes[0], trusttest.Must(nodes[0].AddToken(access.Principal{Name: "robot", Authority: o.authority.Code, Machine: true}))}
+		machine := officer{
+			t,
+			nodes[0],
+			trusttest.Must(nodes[0].AddToken(access.Principal{
+				Name:      "robot",
+				Authority: o.authority.Code,
+				Machine:   true,
+			})),
+		}
 		machine.want("machine", "session", struct{}{}, nil)
 		machine.want("machine", "status-proposals/"+trust.Digest{}.String()+"/approve", struct{}{}, nil)
-		alias := officer{t, nodes[2], trusttest.Must(nodes[0].AddToken(access.Principal{Name: "night shift", Person: "LI", Authority: o.authority.Code}))}
+		alias := officer{
+			t,
+			nodes[2],
+			trusttest.Must(nodes[0].AddToken(access.Principal{
+				Name:      "night shift",
+				Person:    "LI",
+				Authority: o.authority.Code,
+			})),
+		}
 		alias.want("same-officer", o.propose(o.change(o.credential(), "revoked"))+"/approve", "", nil)
 		position := o.approval()
 		for range 5 {
@@ -149,7 +179,8 @@ func TestOfficers(t *testing.T) {
 
 		var progress issuing.Progress
 		confirmed := func(at officer, position uint64) bool {
-			return at.call(fmt.Sprint("status-progress/", position), nil, &progress) == "ok" && progress.Provinces[0].Confirmed
+			return at.call(fmt.Sprint("status-progress/", position), nil, &progress) == "ok" &&
+				progress.Provinces[0].Confirmed
 		}
 		for _, at := range []officer{o.li, o.wang, o.zhao} {
 			at.until("the other province confirms", func() bool { return confirmed(at, position) })
@@ -177,7 +208,11 @@ func (o officers) credential() (h api.History) {
 }
 
 func (o officers) change(h api.History, status string) api.Events {
-	return api.Events{Authority: o.authority.Code, Revision: h.Revision, Events: []api.Event{{Subject: &h.Subject, Status: status}}}
+	return api.Events{
+		Authority: o.authority.Code,
+		Revision:  h.Revision,
+		Events:    []api.Event{{Subject: &h.Subject, Status: status}},
+	}
 }
 
 func (o officers) wantEvents(h api.History, want int) (now api.History) {
@@ -199,11 +234,20 @@ func (o officers) propose(in api.Events) (path string) {
 func (o officers) approval() uint64 {
 	h := o.credential()
 	for _, e := range []api.Event{
-		{Status: "吊销"}, {Status: "04"}, {Status: "rescinded"}, {Status: "lapsed"}, {Status: "superseded"}, {Kind: "certificate", Status: "suspended"},
-		{Status: "valid", Corrects: &api.Position{}}, {Status: "valid", Expires: trust.TimeOf(time.Now().Add(time.Hour))},
+		{Status: "吊销"},
+		{Status: "04"},
+		{Status: "rescinded"},
+		{Status: "lapsed"},
+		{Status: "superseded"},
+		{Kind: "certificate", Status: "suspended"},
+		{Status: "valid", Corrects: &api.Position{}},
+		{Status: "valid", Expires: trust.TimeOf(time.Now().Add(time.Hour))},
 	} {
 		e.Subject = &h.Subject
-		in := api.Events{Authority: o.authority.Code, Events: []api.Event{{Subject: &trust.Subject{1}, Status: "suspended"}, e}}
+		in := api.Events{
+			Authority: o.authority.Code,
+			Events:    []api.Event{{Subject: &trust.Subject{1}, Status: "suspended"}, e},
+		}
 		o.li.want("approval-required", "status-batches", in, nil)
 	}
 	path := o.propose(o.change(h, "revoked"))
@@ -215,7 +259,9 @@ func (o officers) approval() uint64 {
 	o.wantEvents(h, 0)
 
 	var p api.Proposal
-	got := atOnce(func() string { return o.wang.call(path+"/approve", "", &p) }, func() string { return o.zhao.call(path+"/approve", "", nil) })
+	got := atOnce(func() string { return o.wang.call(path+"/approve", "", &p) }, func() string {
+		return o.zhao.call(path+"/approve", "", nil)
+	})
 	if !slices.Equal(got, []string{"ok", "ok"}) || p.Stage != "recorded" || p.Proposer != "li" {
 		o.Fatalf("two approvals = %v, %+v, want both to see li's proposal recorded", got, p)
 	}
@@ -233,7 +279,9 @@ func (o officers) approval() uint64 {
 func (o officers) decisionsAtOnce() {
 	h := o.credential()
 	path := o.propose(o.change(h, "revoked"))
-	got := atOnce(func() string { return o.zhao.call(path+"/reject", "", nil) }, func() string { return o.wang.call(path+"/approve", "", nil) })
+	got := atOnce(func() string { return o.zhao.call(path+"/reject", "", nil) }, func() string {
+		return o.wang.call(path+"/approve", "", nil)
+	})
 	if !slices.Contains(got, "ok") || !slices.Contains(got, "conflict") {
 		o.Fatalf("rejection and approval at once = %v, want one conflict", got)
 	}
@@ -243,7 +291,9 @@ func (o officers) decisionsAtOnce() {
 func (o officers) changesAtOnce() {
 	h := o.credential()
 	in := []api.Events{o.change(h, "suspended"), o.change(h, "not-active")}
-	got := atOnce(func() string { return o.li.call("status-batches", in[0], nil) }, func() string { return o.wang.call("status-batches", in[1], nil) })
+	got := atOnce(func() string { return o.li.call("status-batches", in[0], nil) }, func() string {
+		return o.wang.call("status-batches", in[1], nil)
+	})
 	if !slices.Contains(got, "ok") || !slices.Contains(got, "key-reused") {
 		o.Fatalf("two changes at once = %v, want one rejected", got)
 	}

@@ -31,7 +31,11 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			},
 		})
 		n := p.Clusters[0].Nodes[0]
-		_, err := n.Client.PushPublished(ctx, p.police.Token, p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked)))
+		_, err := n.Client.PushPublished(
+			ctx,
+			p.police.Token,
+			p.police.NextBatch(trusttest.Event(p.police.Claims().Handle, statuslog.StatusRevoked)),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -54,7 +58,8 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			want = append(want, regexp.MustCompile(`hutong_\w+`).FindAllString(string(text), -1)...)
 		}
 		for _, name := range want {
-			if name == "hutong_services_answers_total" || name == "hutong_authority_heartbeat_overdue" { // absent until a query or an issuer heartbeat
+			// absent until a query or an issuer heartbeat
+			if name == "hutong_services_answers_total" || name == "hutong_authority_heartbeat_overdue" {
 				continue
 			}
 			if name == "hutong_suspended_timestamp_seconds" { // TestSuspendedProvinceRaisesItsAlert sees it
@@ -66,7 +71,8 @@ func TestAlertsUseRealMetrics(t *testing.T) {
 			if strings.HasPrefix(name, "hutong_mirrors_") { // absent without mirrors; package tracker checks them
 				continue
 			}
-			if strings.HasPrefix(name, "hutong_crl_") && strings.HasSuffix(name, "_seconds") { // absent until a fetch fails; TestSlapd sees them
+			// absent until a fetch fails; TestSlapd sees them
+			if strings.HasPrefix(name, "hutong_crl_") && strings.HasSuffix(name, "_seconds") {
 				continue
 			}
 			err := nodetest.Until(ctx, name, func() (bool, error) {

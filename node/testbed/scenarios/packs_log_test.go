@@ -23,7 +23,11 @@ import (
 )
 
 func download(n *nodetest.Node, request string) (status int, body []byte) {
-	response := trusttest.Must(n.HTTP.Post("http://"+n.API()+"/v1/offline-pack", "application/json", strings.NewReader(request)))
+	response := trusttest.Must(n.HTTP.Post(
+		"http://"+n.API()+"/v1/offline-pack",
+		"application/json",
+		strings.NewReader(request),
+	))
 	defer response.Body.Close()
 	return response.StatusCode, trusttest.Must(io.ReadAll(response.Body))
 }
@@ -37,8 +41,13 @@ func TestPacksFollowTheLog(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}, {ID: "trade", Types: []string{"permit"}}}
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}})
+		grants := []trusttest.Grant{
+			{ID: "police", Types: []string{"licence"}},
+			{ID: "trade", Types: []string{"permit"}},
+		}
+		f := nodetest.Ready(t, ctx, nodetest.Plan{
+			Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}},
+		})
 		n := f.Nodes()[0]
 		police := f.Provinces["310000"].Authorities[0]
 		trade := f.Provinces["310000"].Authorities[1]
@@ -59,7 +68,8 @@ func TestPacksFollowTheLog(t *testing.T) {
 			}))
 			now := trust.TimeOf(time.Now())
 			v := trusttest.Must(p.Judge(verdict.Request{Credential: text}, pack.Clock{Now: now, Received: now}))
-			if v.Checks[verdict.StepStatus-1].Code != want.Reason().Code || (v.Result == verdict.Valid) != (want == "") {
+			if v.Checks[verdict.StepStatus-1].Code != want.Reason().Code ||
+				(v.Result == verdict.Valid) != (want == "") {
 				t.Errorf("%s: Judge() = %s %v, want %q", what, v.Result, v.Reasons, want)
 			}
 			return p
@@ -85,12 +95,22 @@ func TestPacksFollowTheLog(t *testing.T) {
 		permit, _ := trade.Issue()
 		expect("authority chosen", 1, permit, "")
 		subject := statuslog.CertificateSubject(trade.Certificate.Issuer(), trade.Certificate.SerialDER)
-		push(trade, statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: f.Now()})
+		push(trade, statuslog.Event{
+			Kind:      statuslog.KindCertificate,
+			Subject:   subject,
+			Status:    statuslog.StatusRevoked,
+			Effective: f.Now(),
+		})
 		expect("certificate revoked", 2, permit, verdict.StatusMayHaveChanged)
 
 		// A sealing during a suspension fails for good, so a reinstated seal stays in its set. Other authorities' licences may bear it.
 		seal := func(id string, s statuslog.Status, at trust.Time) statuslog.Event {
-			return statuslog.Event{Kind: statuslog.KindSeal, Subject: statuslog.SealSubject(id, "章"), Status: s, Effective: at}
+			return statuslog.Event{
+				Kind:      statuslog.KindSeal,
+				Subject:   statuslog.SealSubject(id, "章"),
+				Status:    s,
+				Effective: at,
+			}
 		}
 		push(police, seal("1", statuslog.StatusSuspended, f.Now()-9), seal("1", statuslog.StatusValid, f.Now()),
 			seal("2", statuslog.StatusRevoked, f.Now()), seal("3", statuslog.StatusValid, f.Now()))
@@ -106,7 +126,8 @@ func TestPacksFollowTheLog(t *testing.T) {
 			}
 		}
 		for request, want := range map[string]int{
-			`{"provinces":[{"province":"310000","authorities":[` + strings.Repeat(`"a",`, 4000) + `"a"]}]}`: http.StatusRequestEntityTooLarge,
+			`{"provinces":[{"province":"310000","authorities":[` + strings.Repeat(`"a",`, 4000) +
+				`"a"]}]}`: http.StatusRequestEntityTooLarge,
 			`{"provinces":[]}`: http.StatusBadRequest,
 			`{"provinces":[{"province":"310000"},{"province":"310000"}]}`: http.StatusBadRequest,
 			`{"provinces":[{"province":"440000"}]}`:                       http.StatusForbidden,
@@ -122,7 +143,10 @@ func TestPacksFollowTheLog(t *testing.T) {
 func checkUpdates(t *testing.T, n *nodetest.Node) {
 	var arrived pack.Parts
 	ask := func(have []trust.Digest) ([]byte, error) {
-		status, raw := download(n, string(trusttest.Must(strictjson.Marshal(api.PackRequest{Provinces: []api.PackChoice{{Province: "310000"}}, Have: have}))))
+		status, raw := download(n, string(trusttest.Must(strictjson.Marshal(api.PackRequest{
+			Provinces: []api.PackChoice{{Province: "310000"}},
+			Have:      have,
+		}))))
 		if status != http.StatusOK {
 			return nil, fmt.Errorf("status %d: %s", status, raw)
 		}

@@ -23,17 +23,27 @@ import (
 func judgeOffline(t *testing.T, n *nodetest.Node, credential string, later time.Duration) *verdict.Verdict {
 	t.Helper()
 	request := fmt.Sprintf(`{"provinces":[{"province":%q}]}`, home)
-	response := trusttest.Must(n.HTTP.Post("http://"+n.API()+"/v1/offline-pack", "application/json", strings.NewReader(request)))
+	response := trusttest.Must(n.HTTP.Post(
+		"http://"+n.API()+"/v1/offline-pack",
+		"application/json",
+		strings.NewReader(request),
+	))
 	p := packtest.Of(response.Body)
 	now := trust.TimeOf(time.Now())
-	return trusttest.Must(p.Judge(verdict.Request{Credential: credential, AcceptStale: true}, pack.Clock{Now: now.Add(later), Received: now}))
+	return trusttest.Must(p.Judge(verdict.Request{Credential: credential, AcceptStale: true}, pack.Clock{
+		Now:      now.Add(later),
+		Received: now,
+	}))
 }
 
 // One platform may sign for several provinces, and only one of them may have noticed the theft of its key (rule V8).
 func TestTheftInAnotherProvinceReachesThePack(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}, {ID: "harbour", Types: []string{"licence"}}}
+		grants := []trusttest.Grant{
+			{ID: "police", Types: []string{"licence"}},
+			{ID: "harbour", Types: []string{"licence"}},
+		}
 		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
 			{Province: home, Authorities: grants}, {Province: elsewhere, Authorities: grants[:1]},
 		}})
@@ -73,17 +83,29 @@ func TestImportedCRLReachesThePack(t *testing.T) {
 			}
 		}
 		grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}, Operated: true}}
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: grants}}})
+		f := nodetest.Ready(t, ctx, nodetest.Plan{
+			Clusters: []nodetest.ClusterPlan{{Province: home, Authorities: grants}},
+		})
 		n := f.Nodes()[0]
 		police := f.Provinces[home].Authorities[0]
 		text, _ := police.Issue()
-		hold := []certs.RevokedEntry{{SerialDER: police.Certificate.SerialDER, Revoked: f.Now() - 100, Reason: certs.CertificateHold}}
+		hold := []certs.RevokedEntry{{
+			SerialDER: police.Certificate.SerialDER,
+			Revoked:   f.Now() - 100,
+			Reason:    certs.CertificateHold,
+		}}
 		for i, entries := range [][]certs.RevokedEntry{nil, hold, nil} {
-			crl := certs.CRLTemplate{Number: big.NewInt(int64(i + 1)), ThisUpdate: f.Now() + trust.Time(i-10), NextUpdate: f.Now().Add(time.Hour), Entries: entries}
+			crl := certs.CRLTemplate{
+				Number:     big.NewInt(int64(i + 1)),
+				ThisUpdate: f.Now() + trust.Time(i-10),
+				NextUpdate: f.Now().Add(time.Hour),
+				Entries:    entries,
+			}
 			trusttest.Must(n.Client.ImportCRL(ctx, police.Token, f.Provinces[home].CA.CRL(crl)))
 			check(nodetest.Until(ctx, fmt.Sprint("the pack follows CRL ", i+1), func() (bool, error) {
 				v := judgeOffline(t, n, text, 0)
-				return v.Has(verdict.StatusMayHaveChanged) == (entries != nil) && (v.Result == verdict.Valid) == (entries == nil), nil
+				return v.Has(verdict.StatusMayHaveChanged) == (entries != nil) &&
+					(v.Result == verdict.Valid) == (entries == nil), nil
 			}))
 		}
 		if v := judgeOffline(t, n, text, 2*time.Hour); !v.Has(verdict.CRLStale) {

@@ -29,7 +29,8 @@ func TestWaitPublished(t *testing.T) {
 			}
 			for _, held := range state.Provinces {
 				if held.Province == home && held.Log.Size <= receipt.Position {
-					t.Errorf("after PushPublished at %s the other province holds %d leaves, want more than %d", n.Name, held.Log.Size, receipt.Position)
+					t.Errorf("after PushPublished at %s the other province holds %d leaves, want more than %d",
+						n.Name, held.Log.Size, receipt.Position)
 				}
 			}
 		}

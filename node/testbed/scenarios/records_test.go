@@ -58,7 +58,14 @@ func TestUsesComeHome(t *testing.T) {
 			t.Error("the other province shows uses of a credential that is not its own")
 		}
 
-		err = post(ctx, p.here, "/v1/credentials/history", p.hospital.Token, "application/json", fmt.Appendf(nil, `{"credential":%q}`, text))
+		err = post(
+			ctx,
+			p.here,
+			"/v1/credentials/history",
+			p.hospital.Token,
+			"application/json",
+			fmt.Appendf(nil, `{"credential":%q}`, text),
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -106,7 +113,12 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 				Nodes:    3,
 				Store:    config.AdapterDialect,
 				Configure: func(c *config.Config) {
-					c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
+					c.Services.Rights = []config.Right{{
+						Province:   "*",
+						Authority:  "*",
+						Operations: []string{"info"},
+						Law:        "test",
+					}}
 				},
 			}, {Province: elsewhere}},
 		})
@@ -141,7 +153,9 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 		}
 		l.until(ctx, "all nodes answer", find)
 		for _, n := range nodes {
-			if !slices.ContainsFunc(uses.Uses, func(u api.Use) bool { return u.Outcome == "answered" && u.Purpose == "办理居住证 "+n.Name }) {
+			if !slices.ContainsFunc(uses.Uses, func(u api.Use) bool {
+				return u.Outcome == "answered" && u.Purpose == "办理居住证 "+n.Name
+			}) {
 				t.Errorf("the records are %+v, want that of %s with its purpose", uses.Uses, n.Name)
 			}
 		}
@@ -153,13 +167,19 @@ func TestRecordsOfQueriesSurviveARestore(t *testing.T) {
 		time.Sleep(time.Minute) // fake time: the gap of the restore is past
 		change := api.MemberChange{ID: nodes[2].Config.Node}
 		removed := trust.TimeOf(time.Now())
-		if err := nodes[0].Client.ChangeMember(ctx, operator, "remove", change); err == nil || !strings.Contains(err.Error(), "--lose-records") {
+		if err := nodes[0].Client.ChangeMember(ctx, operator, "remove", change); err == nil ||
+			!strings.Contains(err.Error(), "--lose-records") {
 			t.Fatalf("removal = %v, want a refusal that names the flag", err)
 		}
 		change.LoseRecords = true
-		l.until(ctx, "the removal", func() bool { return nodes[0].Client.ChangeMember(ctx, operator, "remove", change) == nil })
+		l.until(ctx, "the removal", func() bool {
+			return nodes[0].Client.ChangeMember(ctx, operator, "remove", change) == nil
+		})
 		l.until(ctx, "a gap for the removed node", func() bool {
-			return find() && slices.ContainsFunc(uses.Gaps, func(g api.UseGap) bool { return g.Cause == "lost" && g.Until >= removed })
+			return find() &&
+				slices.ContainsFunc(uses.Gaps, func(g api.UseGap) bool {
+					return g.Cause == "lost" && g.Until >= removed
+				})
 		})
 	})
 }

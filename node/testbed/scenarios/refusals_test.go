@@ -121,41 +121,137 @@ func TestBatchesRefused(t *testing.T) {
 		}
 		flipped := bytes.Clone(signed)
 		flipped[len(flipped)-1] ^= 1
-		events := `{"authority":"` + p.hospital.Code + `","events":[{"handle":"00112233445566778899aabbccddeeff","status":"revoked"}]}`
+		events := `{"authority":"` + p.hospital.Code +
+			`","events":[{"handle":"00112233445566778899aabbccddeeff","status":"revoked"}]}`
 		refused(t, ctx, p, []refusal{
 			{"without a token", push("", key, nil), 401, "unauthorized"},
 			{"with a wrong token", push("ht_wrong", key, nil), 401, "unauthorized"},
 			{"with another province's token", push(p.bureau.Token, key, nil), 401, "unauthorized"},
 			{"with another authority's token", push(p.hospital.Token, key, nil), 403, "forbidden"},
-			{"for another authority", push(police, key, func(b *statuslog.Batch) { b.Authority = p.hospital.Code }), 403, "forbidden"},
+			{
+				"for another authority",
+				push(police, key, func(b *statuslog.Batch) { b.Authority = p.hospital.Code }),
+				403,
+				"forbidden",
+			},
 			{"signed by another authority", push(police, p.bureau.StatusKey, nil), 403, "unknown-key"},
 			{"signed by the key of its credentials", push(police, p.police.Key, nil), 403, "unknown-key"},
 			{"signed by no listed key", push(police, stranger, nil), 403, "unknown-key"},
 			{"signed by the operator", push(police, p.lists.OperatorKey(), nil), 403, "unknown-key"},
-			{"signed by the operator, and marked so", push(police, p.lists.OperatorKey(), func(b *statuslog.Batch) { b.Operator = true }), 403, "unknown-key"},
-			{"of another province", push(police, key, func(b *statuslog.Batch) { b.Province = elsewhere }), 403, "foreign-province"},
+			{
+				"signed by the operator, and marked so",
+				push(police, p.lists.OperatorKey(), func(b *statuslog.Batch) { b.Operator = true }),
+				403,
+				"unknown-key",
+			},
+			{
+				"of another province",
+				push(police, key, func(b *statuslog.Batch) { b.Province = elsewhere }),
+				403,
+				"foreign-province",
+			},
 			{"number 2 first", push(police, key, func(b *statuslog.Batch) { b.Number = 2 }), 409, "wrong-number"},
-			{"an hour in the future", push(police, key, func(b *statuslog.Batch) { b.Time = b.Time.Add(time.Hour) }), 422, "from-future"},
+			{
+				"an hour in the future",
+				push(police, key, func(b *statuslog.Batch) { b.Time = b.Time.Add(time.Hour) }),
+				422,
+				"from-future",
+			},
 			{"effective an hour in the future", push(police, key, func(b *statuslog.Batch) {
 				b.Events = []statuslog.Event{event}
 				b.Events[0].Effective = b.Time.Add(time.Hour)
 			}), 422, "from-future"},
 			{"one flipped bit", raw(p.here, police, api.BatchType, flipped), 403, "bad-signature"},
 			{"broken off", raw(p.here, police, api.BatchType, signed[:len(signed)-1]), 400, "malformed"},
-			{"with more behind it", raw(p.here, police, api.BatchType, append(bytes.Clone(signed), 0)), 400, "malformed"},
+			{
+				"with more behind it",
+				raw(p.here, police, api.BatchType, append(bytes.Clone(signed), 0)),
+				400,
+				"malformed",
+			},
 			{"at another province", raw(p.there, p.bureau.Token, api.BatchType, signed), 403, "forbidden"},
 			{"as another type", raw(p.here, police, "text/plain", signed), 415, "unsupported-media-type"},
-			{"over a megabyte", raw(p.here, police, api.BatchType, make([]byte, statuslog.MaxBatchBytes+1)), 413, "too-large"},
+			{
+				"over a megabyte",
+				raw(p.here, police, api.BatchType, make([]byte, statuslog.MaxBatchBytes+1)),
+				413,
+				"too-large",
+			},
 			{"a credential", raw(p.here, police, api.BatchType, []byte(text)), 400, "malformed"},
 
-			{"events of who signs itself", raw(p.here, police, "application/json", []byte(strings.ReplaceAll(events, p.hospital.Code, p.police.Code))), 403, "unknown-key"},
+			{
+				"events of who signs itself",
+				raw(
+					p.here,
+					police,
+					"application/json",
+					[]byte(strings.ReplaceAll(events, p.hospital.Code, p.police.Code)),
+				),
+				403,
+				"unknown-key",
+			},
 			{"events with another's token", raw(p.here, police, "application/json", []byte(events)), 403, "forbidden"},
-			{"events with a key that stands twice", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, `"status"`, `"status":"valid","status"`, 1))), 400, "malformed"},
-			{"events with an unknown field", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, `"status"`, `"states":1,"status"`, 1))), 400, "malformed"},
-			{"events with other letter case", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, `"status"`, `"Status"`, 1))), 400, "malformed"},
-			{"events with more behind them", raw(p.here, p.hospital.Token, "application/json", []byte(events+"{}")), 400, "malformed"},
-			{"events with an unknown status", raw(p.here, p.hospital.Token, "application/json", []byte(strings.Replace(events, "revoked", "gone", 1))), 400, "malformed"},
-			{"no events", raw(p.here, p.hospital.Token, "application/json", []byte(`{"authority":"`+p.hospital.Code+`","events":[]}`)), 400, "malformed"},
+			{
+				"events with a key that stands twice",
+				raw(
+					p.here,
+					p.hospital.Token,
+					"application/json",
+					[]byte(strings.Replace(events, `"status"`, `"status":"valid","status"`, 1)),
+				),
+				400,
+				"malformed",
+			},
+			{
+				"events with an unknown field",
+				raw(
+					p.here,
+					p.hospital.Token,
+					"application/json",
+					[]byte(strings.Replace(events, `"status"`, `"states":1,"status"`, 1)),
+				),
+				400,
+				"malformed",
+			},
+			{
+				"events with other letter case",
+				raw(
+					p.here,
+					p.hospital.Token,
+					"application/json",
+					[]byte(strings.Replace(events, `"status"`, `"Status"`, 1)),
+				),
+				400,
+				"malformed",
+			},
+			{
+				"events with more behind them",
+				raw(p.here, p.hospital.Token, "application/json", []byte(events+"{}")),
+				400,
+				"malformed",
+			},
+			{
+				"events with an unknown status",
+				raw(
+					p.here,
+					p.hospital.Token,
+					"application/json",
+					[]byte(strings.Replace(events, "revoked", "gone", 1)),
+				),
+				400,
+				"malformed",
+			},
+			{
+				"no events",
+				raw(
+					p.here,
+					p.hospital.Token,
+					"application/json",
+					[]byte(`{"authority":"`+p.hospital.Code+`","events":[]}`),
+				),
+				400,
+				"malformed",
+			},
 		})
 		if v := judge(t, ctx, p.there, verdict.Request{Credential: text}); v.Result != "valid" {
 			t.Errorf("after all refusals: Verify() = %s, want valid", explain(v))
@@ -177,12 +273,31 @@ func TestListsRefused(t *testing.T) {
 		testTrustListsRefused(t, ctx, p)
 		testNationalListsRefused(t, ctx, p)
 		refused(t, ctx, p, []refusal{
-			{"a head has no way in over HTTP", func() error { return post(ctx, p.here, "/v1/heads", "", "application/json", []byte("{}")) }, 405, "method-not-allowed"},
+			{
+				"a head has no way in over HTTP",
+				func() error { return post(ctx, p.here, "/v1/heads", "", "application/json", []byte("{}")) },
+				405,
+				"method-not-allowed",
+			},
 			{"a query with a key that stands twice", func() error {
-				return post(ctx, p.here, "/v1/verify", "", "application/json", []byte(`{"credential":"HT1:","credential":"HT1:"}`))
+				return post(
+					ctx,
+					p.here,
+					"/v1/verify",
+					"",
+					"application/json",
+					[]byte(`{"credential":"HT1:","credential":"HT1:"}`),
+				)
 			}, 400, "malformed"},
 			{"a query with an unknown field", func() error {
-				return post(ctx, p.here, "/v1/verify", "", "application/json", []byte(`{"credential":"HT1:","now":"2026-01-01T00:00:00Z"}`))
+				return post(
+					ctx,
+					p.here,
+					"/v1/verify",
+					"",
+					"application/json",
+					[]byte(`{"credential":"HT1:","now":"2026-01-01T00:00:00Z"}`),
+				)
 			}, 400, "malformed"},
 			{"a query with an unknown parameter", func() error {
 				return post(ctx, p.here, "/v1/verify?now=2026-01-01T00:00:00Z", "", "text/plain", []byte("HT1:"))
@@ -229,20 +344,65 @@ func testTrustListsRefused(t *testing.T, ctx context.Context, p *pair) {
 			l.Number = 2
 			l.Previous = trust.Digest{1}
 		}), 409, "equivocation"},
-		{"another list before it", publish(p.here, key, func(l *list.List) { l.Previous = trust.Digest{1} }), 409, "wrong-succession"},
-		{"an earlier time", publish(p.here, key, func(l *list.List) { l.Issued = l.Issued.Add(-time.Hour) }), 409, "rollback"},
-		{"an hour in the future", publish(p.here, key, func(l *list.List) { l.Issued = l.Issued.Add(time.Hour) }), 422, "from-future"},
+		{
+			"another list before it",
+			publish(p.here, key, func(l *list.List) { l.Previous = trust.Digest{1} }),
+			409,
+			"wrong-succession",
+		},
+		{
+			"an earlier time",
+			publish(p.here, key, func(l *list.List) { l.Issued = l.Issued.Add(-time.Hour) }),
+			409,
+			"rollback",
+		},
+		{
+			"an hour in the future",
+			publish(p.here, key, func(l *list.List) { l.Issued = l.Issued.Add(time.Hour) }),
+			422,
+			"from-future",
+		},
 		{"another epoch", publish(p.here, key, func(l *list.List) { l.Epoch = 2 }), 409, "wrong-epoch"},
-		{"without an anchor that it had", publish(p.here, key, func(l *list.List) { l.Anchors = l.Anchors[1:] }), 409, "wrong-succession"},
+		{
+			"without an anchor that it had",
+			publish(p.here, key, func(l *list.List) { l.Anchors = l.Anchors[1:] }),
+			409,
+			"wrong-succession",
+		},
 		{"signed by a stranger", publish(p.here, newKey(t), nil), 403, "threshold-missed"},
 		{"signed by another province", publish(p.here, p.Provinces[elsewhere].ListKey(), nil), 403, "threshold-missed"},
 		{"signed by a head key", publish(p.here, p.lists.HeadKey(), nil), 403, "threshold-missed"},
 		{"of another province", publish(p.there, key, nil), 403, "foreign-province"},
-		{"of an unknown province", publish(p.here, key, func(l *list.List) { l.Province = "440000" }), 403, "unknown-province"},
-		{"with an unknown field", signed(strings.Replace(string(payload), first, first+`,"extra":1`, 1)), 400, "malformed"},
-		{"with a key that stands twice", signed(strings.Replace(string(payload), first, first+","+first, 1)), 400, "malformed"},
-		{"of another version", signed(strings.Replace(string(payload), first, `"formatVersion":2`, 1)), 422, "unsupported-version"},
-		{"no envelope", func() error { return post(ctx, p.here, "/v1/trust-lists", "", "application/json", payload) }, 400, "malformed"},
+		{
+			"of an unknown province",
+			publish(p.here, key, func(l *list.List) { l.Province = "440000" }),
+			403,
+			"unknown-province",
+		},
+		{
+			"with an unknown field",
+			signed(strings.Replace(string(payload), first, first+`,"extra":1`, 1)),
+			400,
+			"malformed",
+		},
+		{
+			"with a key that stands twice",
+			signed(strings.Replace(string(payload), first, first+","+first, 1)),
+			400,
+			"malformed",
+		},
+		{
+			"of another version",
+			signed(strings.Replace(string(payload), first, `"formatVersion":2`, 1)),
+			422,
+			"unsupported-version",
+		},
+		{
+			"no envelope",
+			func() error { return post(ctx, p.here, "/v1/trust-lists", "", "application/json", payload) },
+			400,
+			"malformed",
+		},
 		{"over 16 MiB", func() error {
 			return post(ctx, p.here, "/v1/trust-lists", "", "application/json", make([]byte, list.MaxBytes+1))
 		}, 413, "too-large"},
@@ -281,11 +441,50 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 		{"one signature twice", publish([]*sm2sig.PrivateKey{keys[0], keys[0]}, nil), 403, "threshold-missed"},
 		{"signed by strangers", publish([]*sm2sig.PrivateKey{newKey(t), newKey(t)}, nil), 403, "threshold-missed"},
 		{"a number left out", publish(keys, func(l *national.List) { l.Sequence++ }), 422, "incomplete"},
-		{"an earlier time", publish(keys, func(l *national.List) { l.Issued = l.Issued.Add(-time.Hour) }), 409, "rollback"},
-		{"an hour in the future", publish(keys, func(l *national.List) { l.Issued = l.Issued.Add(time.Hour) }), 422, "from-future"},
-		{"without a province that it had", publish(keys, func(l *national.List) { l.Provinces = l.Provinces[:1] }), 409, "wrong-succession"},
-		{"with an unknown field", postSigned(ctx, p.here, "/v1/national-list", national.PayloadType, strings.Replace(string(payload), first, first+`,"extra":1`, 1), keys...), 400, "malformed"},
-		{"with a key that stands twice", postSigned(ctx, p.here, "/v1/national-list", national.PayloadType, strings.Replace(string(payload), first, first+","+first, 1), keys...), 400, "malformed"},
+		{
+			"an earlier time",
+			publish(keys, func(l *national.List) { l.Issued = l.Issued.Add(-time.Hour) }),
+			409,
+			"rollback",
+		},
+		{
+			"an hour in the future",
+			publish(keys, func(l *national.List) { l.Issued = l.Issued.Add(time.Hour) }),
+			422,
+			"from-future",
+		},
+		{
+			"without a province that it had",
+			publish(keys, func(l *national.List) { l.Provinces = l.Provinces[:1] }),
+			409,
+			"wrong-succession",
+		},
+		{
+			"with an unknown field",
+			postSigned(
+				ctx,
+				p.here,
+				"/v1/national-list",
+				national.PayloadType,
+				strings.Replace(string(payload), first, first+`,"extra":1`, 1),
+				keys...,
+			),
+			400,
+			"malformed",
+		},
+		{
+			"with a key that stands twice",
+			postSigned(
+				ctx,
+				p.here,
+				"/v1/national-list",
+				national.PayloadType,
+				strings.Replace(string(payload), first, first+","+first, 1),
+				keys...,
+			),
+			400,
+			"malformed",
+		},
 		{"over 2 MiB", func() error {
 			return post(ctx, p.here, "/v1/national-list", "", "application/json", make([]byte, national.MaxBytes+1))
 		}, 413, "too-large"},
@@ -293,7 +492,12 @@ func testNationalListsRefused(t *testing.T, ctx context.Context, p *pair) {
 }
 
 // postSigned posts an envelope around a payload that no writer would write.
-func postSigned(ctx context.Context, n *nodetest.Node, path, kind, payload string, keys ...*sm2sig.PrivateKey) func() error {
+func postSigned(
+	ctx context.Context,
+	n *nodetest.Node,
+	path, kind, payload string,
+	keys ...*sm2sig.PrivateKey,
+) func() error {
 	return func() error {
 		e := dsse.New(kind, []byte(payload))
 		for _, key := range keys {
@@ -350,7 +554,10 @@ func TestBodyThatNeverEnds(t *testing.T) {
 		}
 		defer conn.Close()
 		begun := time.Now()
-		_, err = io.WriteString(conn, "POST /v1/verify HTTP/1.1\r\nHost: node\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n")
+		_, err = io.WriteString(
+			conn,
+			"POST /v1/verify HTTP/1.1\r\nHost: node\r\nContent-Type: text/plain\r\nTransfer-Encoding: chunked\r\n\r\n",
+		)
 		if err != nil {
 			t.Fatal(err)
 		}

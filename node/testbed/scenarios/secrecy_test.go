@@ -37,7 +37,9 @@ import (
 func TestStrayCodes(t *testing.T) {
 	t.Parallel()
 	// The site has a real socket, because a request for it would not use the nodes' network.
-	site := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("the code's address was opened") }))
+	site := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		t.Error("the code's address was opened")
+	}))
 	defer site.Close()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
 		const (
@@ -75,19 +77,33 @@ func TestStrayCodes(t *testing.T) {
 			Alphabet:  pattern.Hex,
 			Kind:      pattern.Live,
 		})
-		rival := resolver(elsewhere, pattern.Pattern{ID: "any", Name: "号码", MinLength: 12, MaxLength: pattern.MaxBare, Alphabet: pattern.Text, Kind: pattern.Live})
+		rival := resolver(elsewhere, pattern.Pattern{
+			ID:        "any",
+			Name:      "号码",
+			MinLength: 12,
+			MaxLength: pattern.MaxBare,
+			Alphabet:  pattern.Text,
+			Kind:      pattern.Live,
+		})
 
 		logs := trusttest.Must(os.Create(filepath.Join(t.TempDir(), "log")))
 		reader := trusttest.NewKey()
 		defer logs.Close()
-		plan := nodetest.Plan{Network: network, Queries: true, Logger: slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug}))}
+		plan := nodetest.Plan{
+			Network: network,
+			Queries: true,
+			Logger:  slog.New(slog.NewJSONHandler(logs, &slog.HandlerOptions{Level: slog.LevelDebug})),
+		}
 		for _, r := range []*nodetest.Resolver{{Province: counter}, owner, rival} {
 			plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{
 				Province:   r.Province,
 				SubjectKey: true,
 				Configure: func(c *config.Config) {
 					c.Keys.Audit = c.Keys.Operator
-					c.Audit = config.Audit{MinFreeMiB: 1, Readers: []string{string(trusttest.Must(reader.Public().MarshalText()))}}
+					c.Audit = config.Audit{
+						MinFreeMiB: 1,
+						Readers:    []string{string(trusttest.Must(reader.Public().MarshalText()))},
+					}
 					if r.Called != nil {
 						r.Configure(c)
 					}
@@ -127,13 +143,31 @@ func TestStrayCodes(t *testing.T) {
 		}
 
 		post("/v1/verify", object{"credential": code, "purpose": "办事"}, `"result":"valid"`)
-		post("/v1/verify/receipt", object{"credential": number, "purpose": "办事", "province": elsewhere}, `"result":"valid"`)
+		post(
+			"/v1/verify/receipt",
+			object{"credential": number, "purpose": "办事", "province": elsewhere},
+			`"result":"valid"`,
+		)
 		post("/v1/verify/batch", fmt.Sprintf("{\"credential\":%q}\n", code), "code-needs-home")
-		for _, field := range []string{"purpose", "clerk", "matter", "matterName", "case", "holderName", "holderNumber"} {
-			post("/v1/verify", object{"credential": number, "purpose": "办事", "province": elsewhere, field: "甲" + strings.ToUpper(code)}, "live code")
+		for _, field := range []string{
+			"purpose", "clerk", "matter", "matterName", "case", "holderName", "holderNumber",
+		} {
+			post("/v1/verify", object{
+				"credential": number,
+				"purpose":    "办事",
+				"province":   elsewhere,
+				field:        "甲" + strings.ToUpper(code),
+			}, "live code")
 		}
-		for _, field := range []string{"type", "numberType", "province", "pattern", "as", "consistency", "validAt", code} {
-			post("/v1/verify", object{"credential": "111122223333", "purpose": "办事", "province": counter, field: code}, "")
+		for _, field := range []string{
+			"type", "numberType", "province", "pattern", "as", "consistency", "validAt", code,
+		} {
+			post("/v1/verify", object{
+				"credential": "111122223333",
+				"purpose":    "办事",
+				"province":   counter,
+				field:        code,
+			}, "")
 		}
 		for text, want := range map[string]string{
 			code + "0":            "code-not-served",
@@ -147,7 +181,11 @@ func TestStrayCodes(t *testing.T) {
 			post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": text, "useCause": "办事"}}, "")
 		}
 		signed, _ := f.Provinces[home].AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}}).Issue()
-		post("/CertShare/queryCertInfoByQRcode", object{"data": object{"qrcode": signed, "useCause": "办事"}}, "fits no province's code")
+		post(
+			"/CertShare/queryCertInfoByQRcode",
+			object{"data": object{"qrcode": signed, "useCause": "办事"}},
+			"fits no province's code",
+		)
 		for field, value := range map[string]any{
 			"purpose":     code,
 			"clerk":       code,
@@ -158,19 +196,40 @@ func TestStrayCodes(t *testing.T) {
 			"holderCode":  code,
 			"holder":      object{"name": code, "number": code},
 		} {
-			q := object{"operation": "compare", "province": elsewhere, "purpose": "办事", "identifier": strayLicence, field: value}
+			q := object{
+				"operation":  "compare",
+				"province":   elsewhere,
+				"purpose":    "办事",
+				"identifier": strayLicence,
+				field:        value,
+			}
 			if field == "localNumber" {
-				q["identifier"] = identifier.LocalName(nodetest.LicenceType, trusttest.AuthorityCode(elsewhere, 1), code)
+				q["identifier"] = identifier.LocalName(
+					nodetest.LicenceType,
+					trusttest.AuthorityCode(elsewhere, 1),
+					code,
+				)
 				delete(q, field)
 			}
 			post("/v1/queries", q, "stray-code")
 		}
-		post("/v1/queries", object{"operation": "info", "province": home, "purpose": number, "identifier": strayLicence}, "stray-code")
-		post("/v1/objections", object{"identifier": strayLicence, "item": "certificateHolderName", "ground": code}, "live code")
+		post("/v1/queries", object{
+			"operation":  "info",
+			"province":   home,
+			"purpose":    number,
+			"identifier": strayLicence,
+		}, "stray-code")
+		post("/v1/objections", object{
+			"identifier": strayLicence,
+			"item":       "certificateHolderName",
+			"ground":     code,
+		}, "live code")
 		call(f.Nodes()[0], http.MethodGet, "/v1/objections/"+url.PathEscape(code), "")
 
 		mu.Lock()
-		if len(received) != 2 || !slices.Equal(received[home], []string{code}) || !slices.Equal(received[elsewhere], []string{number}) {
+		if len(received) != 2 ||
+			!slices.Equal(received[home], []string{code}) ||
+			!slices.Equal(received[elsewhere], []string{number}) {
 			t.Errorf("the stores received %q, want each its own code once", received)
 		}
 		mu.Unlock()
@@ -181,7 +240,10 @@ func TestStrayCodes(t *testing.T) {
 				t.Fatal(err)
 			}
 			key := f.Provinces[trust.Province(n.Config.Province)].OperatorKey().Public()
-			check := trusttest.Must(server.AuditCheck(trusttest.Must(config.Load(n.ConfigFile)), []*sm2sig.PublicKey{key}))
+			check := trusttest.Must(server.AuditCheck(
+				trusttest.Must(config.Load(n.ConfigFile)),
+				[]*sm2sig.PublicKey{key},
+			))
 			_, _, err := auditlog.Export(check, []*sm2sig.PrivateKey{reader}, func(r *auditlog.Record) error {
 				audit += fmt.Sprintln(r.Entry)
 				return nil

@@ -22,8 +22,15 @@ func TestOnlyTheClusterSecretMakesSessions(t *testing.T) {
 		cfg := &nodes[0].Config
 		tokens := trusttest.Must(access.OpenTokens(nodes[0].Settings.Draft))
 		for _, file := range append(slices.Clone(cfg.Keys.Head), cfg.Keys.Secret) {
-			key := trusttest.Must(trusttest.Must(keyfile.LoadSM2(file, nodetest.Protector)).DeriveKey("hutong/v1/session/" + string(home)))
-			s := trusttest.Must(session.New(session.Config{Key: key, Tokens: tokens, Clock: time.Now}).StartWithToken(token))
+			key := trusttest.Must(
+				trusttest.Must(keyfile.LoadSM2(
+					file,
+					nodetest.Protector,
+				)).DeriveKey("hutong/v1/session/" + string(home)),
+			)
+			s := trusttest.Must(
+				session.New(session.Config{Key: key, Tokens: tokens, Clock: time.Now}).StartWithToken(token),
+			)
 			req, _ := http.NewRequestWithContext(ctx, http.MethodGet, nodes[0].Client.Base()+"/v1/cluster/members", nil)
 			req.Header.Set("Authorization", "Bearer "+s.Ticket)
 			resp := trusttest.Must(nodes[0].HTTP.Do(req))

@@ -27,7 +27,10 @@ func TestServicesInACluster(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		f := nodetest.Started(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Store: "gbt36906"}, {Province: elsewhere}}})
+		f := nodetest.Started(t, ctx, nodetest.Plan{
+			Queries:  true,
+			Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: 3, Store: "gbt36906"}, {Province: elsewhere}},
+		})
 		check(f.PublishAll(ctx))
 		nodes := f.Clusters[0].Nodes
 		abroad := f.Clusters[1].Nodes[0]
@@ -95,7 +98,10 @@ func TestServicesInACluster(t *testing.T) {
 func TestChangedRightAppliesWithoutARestart(t *testing.T) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := nodetest.Ready(t, ctx, nodetest.Plan{Queries: true, Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906"}}})
+		f := nodetest.Ready(t, ctx, nodetest.Plan{
+			Queries:  true,
+			Clusters: []nodetest.ClusterPlan{{Province: home, Store: "gbt36906"}},
+		})
 		n := f.Clusters[0].Nodes[0]
 		person := api.IdentityCheck{Province: home, Name: "示例甲", Number: "990000199001010017", Purpose: "示例事项"}
 		if _, _, err := f.Stores[home].Issue(person.Name, person.Number); err != nil {

@@ -39,7 +39,10 @@ type managed struct {
 func manage(t *testing.T, size int, test func(*managed)) {
 	t.Parallel()
 	nodetest.Bubble(t, func(t *testing.T, ctx context.Context) {
-		f := trusttest.Must(nodetest.New(nodetest.Plan{Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: size}}}))
+		f := trusttest.Must(nodetest.New(nodetest.Plan{
+			Dir:      t.TempDir(),
+			Clusters: []nodetest.ClusterPlan{{Province: home, Nodes: size}},
+		}))
 		m := &managed{T: t, Federation: f, ctx: ctx, nodes: f.Nodes()}
 		t.Cleanup(func() { m.must(f.Close()) })
 		m.duty = trusttest.Must(m.nodes[0].AddOperator("duty"))
@@ -191,7 +194,10 @@ func TestRefusedSettings(t *testing.T) {
 		if !s.InForce.Same(before) || !s.Replicated {
 			m.Errorf("PublishSettings(the same document) = %+v, want %+v, replicated", s, before)
 		}
-		authority := trusttest.Must(n.AddToken(access.Principal{Name: "police", Authority: trusttest.AuthorityCode(home, 1)}))
+		authority := trusttest.Must(n.AddToken(access.Principal{
+			Name:      "police",
+			Authority: trusttest.AuthorityCode(home, 1),
+		}))
 		_, readErr := n.Client.Settings(m.ctx, authority)
 		if _, err := n.Client.RemoveAccess(m.ctx, authority, "duty"); err == nil || readErr == nil {
 			m.Errorf("an authority reads (%v) or removes (%v)", readErr, err)
@@ -255,7 +261,12 @@ func (m *managed) restoreAfterRemoval(surviving int) {
 		if i >= surviving {
 			m.must(os.Remove(livesettings.Path(cfg)))
 		}
-		trusttest.Must(node.Restore(cfg, bytes.NewReader(backup.Bytes()), repair.RestoreOptions{NoOtherProvince: true}, n.Logger))
+		trusttest.Must(node.Restore(
+			cfg,
+			bytes.NewReader(backup.Bytes()),
+			repair.RestoreOptions{NoOtherProvince: true},
+			n.Logger,
+		))
 	}
 	m.settle()
 }
@@ -272,7 +283,8 @@ func TestRestoreWithoutACopyIsReported(t *testing.T) {
 	manage(t, 1, func(m *managed) {
 		m.restoreAfterRemoval(0)
 		n := m.nodes[0]
-		trusttest.Must(n.Client.PublishSettings(m.ctx, m.signed(func(d *settings.Document) { d.Number++ }))) // signed before the restore
+		// signed before the restore
+		trusttest.Must(n.Client.PublishSettings(m.ctx, m.signed(func(d *settings.Document) { d.Number++ })))
 		m.must(n.Stop(), n.Start())
 		time.Sleep(10 * time.Second)
 		if m.state(n).Restored.IsZero() {
@@ -290,7 +302,11 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 	manage(t, 1, func(m *managed) {
 		n := m.nodes[0]
 		file := filepath.Join(m.TempDir(), "token")
-		m.must(os.WriteFile(file, []byte(trusttest.Must(n.AddToken(access.Principal{Name: "city", Role: access.RoleMirror, Region: "310100"}))), 0o600))
+		m.must(os.WriteFile(file, []byte(trusttest.Must(n.AddToken(access.Principal{
+			Name:   "city",
+			Role:   access.RoleMirror,
+			Region: "310100",
+		}))), 0o600))
 		m.settle()
 		city := trusttest.Must(m.StartMirror("city", func(c *nodetest.Node) {
 			c.Config.Mirror.Home = []string{n.URL()}
@@ -299,7 +315,12 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 		}, n.URL()))
 		m.Cleanup(func() { m.must(city.Stop()) })
 		knows := func(token string) bool {
-			r := trusttest.Must(http.NewRequestWithContext(m.ctx, http.MethodGet, city.URL()+"/v1/feed/"+string(home), nil))
+			r := trusttest.Must(http.NewRequestWithContext(
+				m.ctx,
+				http.MethodGet,
+				city.URL()+"/v1/feed/"+string(home),
+				nil,
+			))
 			r.Header.Set("Authorization", "Bearer "+token)
 			resp := trusttest.Must(m.HTTP.Do(r))
 			defer resp.Body.Close()
@@ -307,13 +328,17 @@ func TestMirrorFollowsTheSettings(t *testing.T) {
 		}
 		added := trusttest.Must(n.AddOperator("added"))
 		trusttest.Must(n.Client.RemoveAccess(m.ctx, m.duty, "leaver"))
-		m.await(n, "the mirror reports the change", func(s *api.SettingsState) bool { return s.Peers[0].Has.Same(s.InForce) })
+		m.await(n, "the mirror reports the change", func(s *api.SettingsState) bool {
+			return s.Peers[0].Has.Same(s.InForce)
+		})
 		m.must(n.Stop(), city.Stop(), city.Start())
 		if !knows(added) || knows(m.leaver) {
 			m.Errorf("the mirror knows the added token: %t, and the removed one: %t", knows(added), knows(m.leaver))
 		}
 		m.settle()
-		m.await(n, "the mirror reports again", func(s *api.SettingsState) bool { return !s.Peers[0].LastContact.IsZero() })
+		m.await(n, "the mirror reports again", func(s *api.SettingsState) bool {
+			return !s.Peers[0].LastContact.IsZero()
+		})
 		m.must(city.Stop(), n.Withdraw("added"))
 		m.await(n, "the stopped mirror differs", func(s *api.SettingsState) bool { return len(s.Differing()) == 1 })
 	})

@@ -81,6 +81,7 @@ func TestSignedRequestsInACluster(t *testing.T) {
 		_, err := n.Client.Federation(client.WithSigner(t.Context(), signer), client.ByCertificate)
 		return err
 	}
-	check(read(nodes[0]), nodes[0].Stop(), post(nodes[1], write, used, body, "stale-challenge"), read(nodes[1])) // without a majority
+	// without a majority
+	check(read(nodes[0]), nodes[0].Stop(), post(nodes[1], write, used, body, "stale-challenge"), read(nodes[1]))
 	check(nodes[0].Start(), post(nodes[0], write, used, body, "stale-challenge"), read(nodes[0]))
 }

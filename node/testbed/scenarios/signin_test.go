@@ -54,7 +54,12 @@ func TestSessionAtEveryNode(t *testing.T) {
 		post := func(n *nodetest.Node, path string, want int) (body []byte) {
 			t.Helper()
 			err := localnet.Retry(ctx, path, time.Minute, func(ctx context.Context) error {
-				req, _ := http.NewRequestWithContext(ctx, http.MethodPost, n.Client.Base()+path, strings.NewReader(`{"seconds":60}`))
+				req, _ := http.NewRequestWithContext(
+					ctx,
+					http.MethodPost,
+					n.Client.Base()+path,
+					strings.NewReader(`{"seconds":60}`),
+				)
 				req.Header = header.Clone()
 				resp, err := (&http.Client{Transport: n.HTTP.Transport, Jar: jar}).Do(req)
 				if err != nil {

@@ -15,7 +15,10 @@ func TestTwoProvinces(t *testing.T) {
 	t.Parallel()
 	police := trusttest.Grant{ID: "police", Types: []string{"licence"}}
 	plan := nodetest.Plan{
-		Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: []trusttest.Grant{police}}, {Province: "330000"}},
+		Clusters: []nodetest.ClusterPlan{
+			{Province: "310000", Authorities: []trusttest.Grant{police}},
+			{Province: "330000"},
+		},
 		StandIns: []trust.Province{"440000"},
 	}
 	nodetest.Run(t, plan, func(t *testing.T, ctx context.Context, f *nodetest.Federation) {

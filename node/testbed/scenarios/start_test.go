@@ -27,7 +27,11 @@ func TestStartRefused(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	f, err := nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: home}, {Province: elsewhere}}})
+	f, err := nodetest.New(nodetest.Plan{
+		Sockets:  true,
+		Dir:      t.TempDir(),
+		Clusters: []nodetest.ClusterPlan{{Province: home}, {Province: elsewhere}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,13 +64,33 @@ func TestStartRefused(t *testing.T) {
 		{"the port of the interface is in use", listener(n.API()), syscall.EADDRINUSE, "api.listen"},
 		{"the port of Raft is in use", listener(cfg.Self().Address), nil, "address already in use"},
 		{"the port of the federation is in use", listener(cfg.Federation.Listen), nil, "address already in use"},
-		{"a data directory of another cluster", edited(n, "cluster:", "dataDir: "+foreignData(t, otherCfg)+"\ncluster:"), consensus.ErrWrongDir, string(elsewhere)},
-		{"a data directory from another national list", edited(n, cfg.NationalPin, strings.Repeat("f", 64)), consensus.ErrWrongDir, "national list"},
-		{"a data directory that is not one", edited(n, "cluster:", "dataDir: ..\ncluster:"), consensus.ErrWrongDir, "empty directory"},
+		{
+			"a data directory of another cluster",
+			edited(n, "cluster:", "dataDir: "+foreignData(t, otherCfg)+"\ncluster:"),
+			consensus.ErrWrongDir,
+			string(elsewhere),
+		},
+		{
+			"a data directory from another national list",
+			edited(n, cfg.NationalPin, strings.Repeat("f", 64)),
+			consensus.ErrWrongDir,
+			"national list",
+		},
+		{
+			"a data directory that is not one",
+			edited(n, "cluster:", "dataDir: ..\ncluster:"),
+			consensus.ErrWrongDir,
+			"empty directory",
+		},
 		{"a data directory that others can read", mode(cfg.DataDir, 0o755), consensus.ErrWrongDir, "chmod"},
 		{"a head key that others can read", mode(head, 0o644), keyfile.ErrExposed, "chmod 600 " + head},
 		{"a head key that the group can read", mode(head, 0o640), keyfile.ErrExposed, head},
-		{"a passphrase that others can read", mode(cfg.Keys.PassphraseFile, 0o604), keyfile.ErrExposed, cfg.Keys.PassphraseFile},
+		{
+			"a passphrase that others can read",
+			mode(cfg.Keys.PassphraseFile, 0o604),
+			keyfile.ErrExposed,
+			cfg.Keys.PassphraseFile,
+		},
 		{"province settings that are none", content(cfg.Path(config.SettingsFile), "{}"), nil, "hutong province pack"},
 		{"a damaged copy of the province settings", content(livesettings.Path(cfg), "{"), nil, "delete it"},
 		{"a wrong passphrase", content(cfg.Keys.PassphraseFile, "another\n"), nil, "passphrase"},
@@ -122,7 +146,11 @@ func foreignData(t *testing.T, other *config.Config) string {
 	}
 	for _, e := range entries {
 		if e.Type().IsRegular() {
-			err := os.WriteFile(filepath.Join(dir, e.Name()), []byte(read(t, filepath.Join(other.DataDir, e.Name()))), 0o600)
+			err := os.WriteFile(
+				filepath.Join(dir, e.Name()),
+				[]byte(read(t, filepath.Join(other.DataDir, e.Name()))),
+				0o600,
+			)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -57,14 +57,26 @@ func TestEncryptingACluster(t *testing.T) {
 			}
 		}
 		f := nodetest.Started(t, ctx, nodetest.Plan{Clusters: []nodetest.ClusterPlan{
-			{Province: home, Nodes: 3, Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}, Operated: true}}},
+			{
+				Province:    home,
+				Nodes:       3,
+				Authorities: []trusttest.Grant{{ID: "police", Types: []string{licence}, Operated: true}},
+			},
 		}})
 		nodes := f.Nodes()
 		police := f.Provinces[home].Authorities[0]
 		key := filepath.Join(t.TempDir(), "storage.pem")
 		first := nodes[0]
 		trusttest.Must(keydir.NewKey(key, keyclient.RoleStorage, nodetest.Protector))
-		o := officers{T: t, authority: police, li: officer{t, first, trusttest.Must(first.AddToken(access.Principal{Name: name, Authority: police.Code}))}}
+		o := officers{
+			T:         t,
+			authority: police,
+			li: officer{
+				t,
+				first,
+				trusttest.Must(first.AddToken(access.Principal{Name: name, Authority: police.Code})),
+			},
+		}
 		must(f.PublishAll(ctx))
 		o.li.until("the token is loaded", func() bool { return o.li.call("authority", nil, nil) == "ok" })
 		code, handle := police.Issue()

@@ -54,7 +54,11 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		}
 		front := &numbering{number: "440300202000000001"}
 		network := memnet.New()
-		server := network.Server(adapter.Handler(front, func(string) bool { return true }, slog.New(slog.DiscardHandler)))
+		server := network.Server(adapter.Handler(
+			front,
+			func(string) bool { return true },
+			slog.New(slog.DiscardHandler),
+		))
 		server.Start()
 		defer server.Close()
 		var behind config.Store
@@ -66,8 +70,18 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 				Store:    config.AdapterDialect,
 				Configure: func(c *config.Config) {
 					behind = c.Stores[0]
-					c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: behind.TokenFile, LocalNumbers: true}}
-					c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info", "copy"}, Law: "test"}}
+					c.Stores = []config.Store{{
+						Dialect:      config.AdapterDialect,
+						Address:      server.URL,
+						TokenFile:    behind.TokenFile,
+						LocalNumbers: true,
+					}}
+					c.Services.Rights = []config.Right{{
+						Province:   "*",
+						Authority:  "*",
+						Operations: []string{"info", "copy"},
+						Law:        "test",
+					}}
 				},
 			}, {Province: elsewhere}},
 		})
@@ -84,7 +98,13 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		front.id = id
 		front.Adapter = store
 
-		q := api.Query{Operation: query.Copy, Province: home, Type: nodetest.LicenceType, LocalNumber: front.number, Purpose: "示例事项"}
+		q := api.Query{
+			Operation:   query.Copy,
+			Province:    home,
+			Type:        nodetest.LicenceType,
+			LocalNumber: front.number,
+			Purpose:     "示例事项",
+		}
 		until := func(what string, holds func(api.Answer) bool) {
 			t.Helper()
 			var a api.Answer
@@ -102,7 +122,10 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 		until("a copy arrives", func(a api.Answer) bool { return len(a.File) > 0 })
 
 		local := identifier.LocalName(q.Type, s.Authority.Code, front.number)
-		_, err = own.Client.PushEvents(ctx, s.Authority.Token, api.Events{Authority: s.Authority.Code, Events: []api.Event{{Identifier: local, Status: "revoked"}}})
+		_, err = own.Client.PushEvents(ctx, s.Authority.Token, api.Events{
+			Authority: s.Authority.Code,
+			Events:    []api.Event{{Identifier: local, Status: "revoked"}},
+		})
 		check(err)
 		q.Operation = query.Status
 		q.Identifier = id
@@ -113,7 +136,8 @@ func TestALocalNumberFromAnotherProvince(t *testing.T) {
 			if !slices.ContainsFunc(page.Uses, func(u api.Use) bool {
 				return u.Operation == "copy" && u.Purpose == q.Purpose && u.Matter == "M1" && u.Case == q.Case
 			}) {
-				t.Errorf("the records of use are %+v, %v, want the copy with its purpose, matter and case", page.Uses, err)
+				t.Errorf("the records of use are %+v, %v, want the copy with its purpose, matter and case",
+					page.Uses, err)
 			}
 		}
 	})
@@ -148,7 +172,11 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 		store := &crowded{full: make(chan struct{})}
 		store.missing.Store(open)
 		network := memnet.New()
-		server := network.Server(adapter.Handler(store, func(string) bool { return true }, slog.New(slog.DiscardHandler)))
+		server := network.Server(adapter.Handler(
+			store,
+			func(string) bool { return true },
+			slog.New(slog.DiscardHandler),
+		))
 		server.Start()
 		defer server.Close()
 		f := nodetest.Started(t, ctx, nodetest.Plan{
@@ -158,17 +186,33 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 				Province: home,
 				Store:    config.AdapterDialect,
 				Configure: func(c *config.Config) {
-					c.Stores = []config.Store{{Dialect: config.AdapterDialect, Address: server.URL, TokenFile: c.Stores[0].TokenFile, MaxCalls: 600}}
-					c.Services.Rights = []config.Right{{Province: "*", Authority: "*", Operations: []string{"info"}, Law: "test"}}
+					c.Stores = []config.Store{{
+						Dialect:   config.AdapterDialect,
+						Address:   server.URL,
+						TokenFile: c.Stores[0].TokenFile,
+						MaxCalls:  600,
+					}}
+					c.Services.Rights = []config.Right{{
+						Province:   "*",
+						Authority:  "*",
+						Operations: []string{"info"},
+						Law:        "test",
+					}}
 				},
 			}, {Province: elsewhere}},
 		})
 		id := trusttest.Must(identifier.NewLicence(nodetest.LicenceType, f.Stores[home].Authority.Code, "1", 1)).Text()
 		answered := func(purpose string) (bool, error) {
-			a, err := f.Nodes()[1].Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{Operation: query.Info, Identifier: id, Purpose: purpose})
+			a, err := f.Nodes()[1].Client.Query(ctx, f.Requesters[elsewhere].Token, api.Query{
+				Operation:  query.Info,
+				Identifier: id,
+				Purpose:    purpose,
+			})
 			return a.Outcome == query.NotFound, err
 		}
-		err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) { return answered("alone") }))
+		err := errors.Join(f.PublishAll(ctx), nodetest.Until(ctx, "the home answers", func() (bool, error) {
+			return answered("alone")
+		}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -183,7 +227,8 @@ func Test512QueriesReachAStoreAtOnce(t *testing.T) {
 		}
 		group.Wait()
 		if got.Load() != open {
-			t.Errorf("%d queries reached the store and %d were answered, want %d", open-store.missing.Load(), got.Load(), open)
+			t.Errorf("%d queries reached the store and %d were answered, want %d",
+				open-store.missing.Load(), got.Load(), open)
 		}
 	})
 }

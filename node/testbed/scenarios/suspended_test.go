@@ -32,9 +32,13 @@ func TestSuspendedProvinceRaisesItsAlert(t *testing.T) {
 			for _, n := range c.Nodes {
 				metrics, err := n.Client.Raw(ctx, "/metrics")
 				excluded := bytes.Contains(metrics, fmt.Appendf(nil, `hutong_province_admitted{province="%s"} 0`, home))
-				own := bytes.Contains(metrics, []byte(`hutong_suspended_timestamp_seconds{reason="audit",status="suspended"}`))
+				own := bytes.Contains(
+					metrics,
+					[]byte(`hutong_suspended_timestamp_seconds{reason="audit",status="suspended"}`),
+				)
 				if err != nil || !excluded || own != (c.Province == home) {
-					t.Errorf("metrics of %s: %s is not admitted: %v; the own province is suspended: %v; error %v", n.Name, home, excluded, own, err)
+					t.Errorf("metrics of %s: %s is not admitted: %v; the own province is suspended: %v; error %v",
+						n.Name, home, excluded, own, err)
 				}
 			}
 		}

@@ -31,7 +31,13 @@ func (d *Database) Stop() { d.server.end() }
 // Start starts the server again after Stop.
 func (d *Database) Start(ctx context.Context) error {
 	was := d.server.cmd
-	server, err := run(ctx, d.server.dir, &exec.Cmd{Path: was.Path, Args: was.Args, Dir: was.Dir, SysProcAttr: was.SysProcAttr}, d.server.stop, d.DB.PingContext)
+	server, err := run(
+		ctx,
+		d.server.dir,
+		&exec.Cmd{Path: was.Path, Args: was.Args, Dir: was.Dir, SysProcAttr: was.SysProcAttr},
+		d.server.stop,
+		d.DB.PingContext,
+	)
 	if err == nil {
 		d.server = server
 	}

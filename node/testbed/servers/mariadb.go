@@ -14,7 +14,8 @@ import (
 	"github.com/hutong-project/hutong/consensus/transport/freeports"
 )
 
-const mariaDBUser = "CREATE DATABASE hutong;\nCREATE USER hutong@'127.0.0.1' IDENTIFIED BY '" + DatabasePassword + "';\nGRANT ALL ON *.* TO hutong@'127.0.0.1';\n"
+const mariaDBUser = "CREATE DATABASE hutong;\nCREATE USER hutong@'127.0.0.1' IDENTIFIED BY '" + DatabasePassword +
+	"';\nGRANT ALL ON *.* TO hutong@'127.0.0.1';\n"
 
 // StartMariaDB starts MariaDB. It does not sync its files at a commit.
 func StartMariaDB(ctx context.Context) (*Database, error) {
@@ -32,10 +33,28 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 		return nil, err
 	}
 	first := filepath.Join(dir, "first.sql")
-	common := []string{"--no-defaults", "--datadir=" + filepath.Join(dir, "data"), "--tmpdir=" + dir, "--innodb-log-file-size=8M", "--innodb-flush-log-at-trx-commit=0", "--skip-name-resolve"}
-	create := exec.CommandContext(ctx, install, append(common, "--skip-test-db", "--auth-root-authentication-method=normal")...)
-	server := exec.Command(program, append(common, "--bind-address=127.0.0.1", fmt.Sprint("--port=", ports[0]), "--socket="+filepath.Join(dir, "socket"),
-		"--character-set-server=utf8mb4", "--default-time-zone=+08:00", "--init-file="+first)...)
+	common := []string{
+		"--no-defaults", "--datadir=" + filepath.Join(dir, "data"),
+		"--tmpdir=" + dir, "--innodb-log-file-size=8M",
+		"--innodb-flush-log-at-trx-commit=0", "--skip-name-resolve",
+	}
+	create := exec.CommandContext(
+		ctx,
+		install,
+		append(common, "--skip-test-db", "--auth-root-authentication-method=normal")...,
+	)
+	server := exec.Command(
+		program,
+		append(
+			common,
+			"--bind-address=127.0.0.1",
+			fmt.Sprint("--port=", ports[0]),
+			"--socket="+filepath.Join(dir, "socket"),
+			"--character-set-server=utf8mb4",
+			"--default-time-zone=+08:00",
+			"--init-file="+first,
+		)...,
+	)
 	err = errors.Join(os.WriteFile(first, []byte(mariaDBUser), 0o644), withoutRoot(dir, create, server))
 	if err == nil {
 		err = prepare(create)
@@ -43,8 +62,14 @@ func StartMariaDB(ctx context.Context) (*Database, error) {
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	d := &Database{Port: ports[0], Address: fmt.Sprintf("mysql://hutong:%s@127.0.0.1:%d/hutong", DatabasePassword, ports[0])}
-	d.DB, err = sql.Open("mysql", fmt.Sprintf("hutong:%s@tcp(127.0.0.1:%d)/hutong?multiStatements=true", DatabasePassword, ports[0]))
+	d := &Database{
+		Port:    ports[0],
+		Address: fmt.Sprintf("mysql://hutong:%s@127.0.0.1:%d/hutong", DatabasePassword, ports[0]),
+	}
+	d.DB, err = sql.Open(
+		"mysql",
+		fmt.Sprintf("hutong:%s@tcp(127.0.0.1:%d)/hutong?multiStatements=true", DatabasePassword, ports[0]),
+	)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}

@@ -64,11 +64,32 @@ func (s NginxSite) Start(ctx context.Context) (_ *Nginx, err error) {
 		return nil, err
 	}
 	address := fmt.Sprintf("127.0.0.1:%d", s.Port)
-	n := &Nginx{URL: "https://" + address + s.Path, Certificate: filepath.Join(dir, "hutong.crt"), AccessLog: filepath.Join(dir, "hutong.log")}
-	site := strings.NewReplacer("listen 443 ", "listen "+address+" ", "proxy_pass https:", "proxy_pass http:", "proxy_ssl_", "# proxy_ssl_",
-		"/etc/nginx/", dir+"/", "/var/log/nginx/", dir+"/",
-		"/var/lib/nginx/", dir+"/", "10.31.0.0/16 ", "127.0.0.1/32 ", "location / {", "location "+s.Path+"/ {").Replace(string(shipped))
-	site = regexp.MustCompile(`(?m)(?:^ +server 10\.\S+( .*\n))+`).ReplaceAllString(site, "server "+strings.Join(s.Nodes, "${1}server ")+"${1}")
+	n := &Nginx{
+		URL:         "https://" + address + s.Path,
+		Certificate: filepath.Join(dir, "hutong.crt"),
+		AccessLog:   filepath.Join(dir, "hutong.log"),
+	}
+	site := strings.NewReplacer(
+		"listen 443 ",
+		"listen "+address+" ",
+		"proxy_pass https:",
+		"proxy_pass http:",
+		"proxy_ssl_",
+		"# proxy_ssl_",
+		"/etc/nginx/",
+		dir+"/",
+		"/var/log/nginx/",
+		dir+"/",
+		"/var/lib/nginx/",
+		dir+"/",
+		"10.31.0.0/16 ",
+		"127.0.0.1/32 ",
+		"location / {",
+		"location "+s.Path+"/ {",
+	).Replace(string(shipped))
+	site = regexp.MustCompile(
+		`(?m)(?:^ +server 10\.\S+( .*\n))+`,
+	).ReplaceAllString(site, "server "+strings.Join(s.Nodes, "${1}server ")+"${1}")
 	err = errors.Join(
 		httpstest.Write(n.Certificate, filepath.Join(dir, "hutong.key"), "127.0.0.1"),
 		os.WriteFile(filepath.Join(dir, "hutong.conf"), []byte(site), 0o600),

@@ -32,9 +32,15 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 	}
 	data := filepath.Join(dir, "data")
 	password := filepath.Join(dir, "password")
-	create := exec.CommandContext(ctx, initdb, "-D", data, "-U", "hutong", "-E", "UTF8", "--no-locale", "--no-sync", "-A", "scram-sha-256", "--pwfile", password)
-	server := exec.Command(filepath.Join(filepath.Dir(initdb), "postgres"), "-D", data, "-h", "127.0.0.1", "-p", strconv.Itoa(ports[0]), "-k", "",
-		"-F", "-c", "TimeZone=Asia/Shanghai", "-c", "wal_level=minimal", "-c", "max_wal_senders=0")
+	create := exec.CommandContext(
+		ctx, initdb, "-D", data, "-U", "hutong", "-E", "UTF8", "--no-locale", "--no-sync", "-A", "scram-sha-256",
+		"--pwfile", password,
+	)
+	server := exec.Command(
+		filepath.Join(filepath.Dir(initdb), "postgres"), "-D", data, "-h", "127.0.0.1",
+		"-p", strconv.Itoa(ports[0]), "-k", "", "-F", "-c", "TimeZone=Asia/Shanghai", "-c", "wal_level=minimal",
+		"-c", "max_wal_senders=0",
+	)
 	err = errors.Join(os.WriteFile(password, []byte(DatabasePassword), 0o644), withoutRoot(dir, create, server))
 	if err == nil {
 		err = prepare(create)
@@ -42,7 +48,10 @@ func StartPostgreSQL(ctx context.Context) (*Database, error) {
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	d := &Database{Port: ports[0], Address: fmt.Sprintf("postgres://hutong:%s@127.0.0.1:%d/postgres", DatabasePassword, ports[0])}
+	d := &Database{
+		Port:    ports[0],
+		Address: fmt.Sprintf("postgres://hutong:%s@127.0.0.1:%d/postgres", DatabasePassword, ports[0]),
+	}
 	if d.DB, err = sql.Open("pgx", d.Address+"?sslmode=disable"); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}

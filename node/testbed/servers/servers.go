@@ -58,7 +58,13 @@ type process struct {
 }
 
 // run starts cmd, which must stay in the foreground, and waits until ready succeeds. The process owns dir, also if run fails.
-func run(ctx context.Context, dir string, cmd *exec.Cmd, stop os.Signal, ready func(context.Context) error) (*process, error) {
+func run(
+	ctx context.Context,
+	dir string,
+	cmd *exec.Cmd,
+	stop os.Signal,
+	ready func(context.Context) error,
+) (*process, error) {
 	log, err := os.Create(filepath.Join(dir, "output.log"))
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))

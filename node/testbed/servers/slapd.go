@@ -64,7 +64,9 @@ func StartLDAP(ctx context.Context) (*LDAP, error) {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	cmd := exec.Command(program, "-d", "0", "-f", conf, "-h", "ldap://"+s.Address) // -d keeps it in the foreground
-	s.process, err = run(ctx, dir, cmd, syscall.SIGTERM, func(context.Context) error { return s.put(ldapSuffix, "", nil) })
+	s.process, err = run(ctx, dir, cmd, syscall.SIGTERM, func(context.Context) error {
+		return s.put(ldapSuffix, "", nil)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +92,14 @@ func (s *LDAP) PutDeltaCRL(dn string, der []byte) error {
 // PutReferral makes a new entry refer to the LDAP URL of another server.
 func (s *LDAP) PutReferral(dn, url string) error { return s.put(dn, "ref", []string{url}) }
 
-var ldapClasses = map[string]string{"c": "country", "o": "organization", "ou": "organizationalUnit", "l": "locality", "st": "locality", "cn": "device"}
+var ldapClasses = map[string]string{
+	"c":  "country",
+	"o":  "organization",
+	"ou": "organizationalUnit",
+	"l":  "locality",
+	"st": "locality",
+	"cn": "device",
+}
 
 // put creates the missing entries down to dn, and sets an attribute of the last unless it is empty.
 func (s *LDAP) put(dn, attribute string, values []string) error {

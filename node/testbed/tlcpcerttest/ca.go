@@ -27,7 +27,10 @@ type CA struct {
 // New creates a CA.
 func New(t testing.TB) *CA {
 	t.Helper()
-	ca := &CA{trusttest.Must(tlcpcert.NewAuthority("test", trusttest.Must(sm2sig.Generate(nil)), time.Now())), filepath.Join(t.TempDir(), "tlcp-ca.pem")}
+	ca := &CA{
+		trusttest.Must(tlcpcert.NewAuthority("test", trusttest.Must(sm2sig.Generate(nil)), time.Now())),
+		filepath.Join(t.TempDir(), "tlcp-ca.pem"),
+	}
 	if err := keyfile.Write(ca.File, ca.PEM()); err != nil {
 		t.Fatal(err)
 	}

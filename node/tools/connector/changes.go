@@ -57,7 +57,9 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 			h = o.view.history(&group[0])
 			for _, r := range statements(group) {
 				e, problem := decideChange(&r, &h, min(now, trust.TimeOf(in.AsOf)), now)
-				if r.byDigest && r.status != statuslog.StatusValid && o.view.historyOf(statuslog.KindAffirmation, r.allSubjects()...).entries == nil {
+				if r.byDigest &&
+					r.status != statuslog.StatusValid &&
+					o.view.historyOf(statuslog.KindAffirmation, r.allSubjects()...).entries == nil {
 					problem = cmp.Or(problem, Unaffirmed) // the digest may be wrong
 				}
 				if err := cmp.Or(o.view.err, f(&r, e, problem)); err != nil {
@@ -104,7 +106,10 @@ func (c *Connector) apply(ctx context.Context, in *reading) (out Outcome, err er
 // limitStatedChanges applies the mass-change limit to a list of changes. It returns the change that must wait for a person's confirmation,
 // or nil. Unlike a table, the list does not change while the person reads the report, so the confirmation code is a digest of its rows. It
 // stays the same if the command is interrupted and repeated.
-func (c *Connector) limitStatedChanges(in *reading, each func(func(*row, *statuslog.Event, Problem) error) error) (*Hold, error) {
+func (c *Connector) limitStatedChanges(
+	in *reading,
+	each func(func(*row, *statuslog.Event, Problem) error) error,
+) (*Hold, error) {
 	var t pendingCounts
 	var encoded []byte
 	sum := sm3.New()
@@ -155,7 +160,8 @@ func statements(group []row) []row {
 	if i := slices.IndexFunc(plain, func(r row) bool { return r.status.Final() }); i >= 0 {
 		r = plain[i]
 	}
-	if r.key.kind() != 0 && slices.ContainsFunc(plain, func(o row) bool { return when(o) == when(r) && o.status != r.status }) {
+	if r.key.kind() != 0 &&
+		slices.ContainsFunc(plain, func(o row) bool { return when(o) == when(r) && o.status != r.status }) {
 		r = row{key: r.key, subjects: r.subjects, name: r.name, status: statuslog.StatusOther, flaw: Twice}
 	}
 	i, _ := slices.BinarySearchFunc(all, r, func(a, b row) int { return cmp.Compare(when(a), when(b)) })
@@ -179,29 +185,42 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	stated := cmp.Or(r.effective, trust.Time(r.at/1e6)) // zero if the row has no time
 	e, _ := r.event(h.subject, stated)
 	logged := slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool {
-		return !l.Void && l.Status == e.Status && (l.Effective == stated || (stated.IsZero() && r.links != "") || e.Kind == statuslog.KindIssuance) &&
-			reflect.DeepEqual([]any{l.Predecessor, l.Successor, l.Corrects}, []any{e.Predecessor, e.Successor, e.Corrects})
+		return !l.Void &&
+			l.Status == e.Status &&
+			(l.Effective == stated || (stated.IsZero() && r.links != "") || e.Kind == statuslog.KindIssuance) &&
+			reflect.DeepEqual([]any{l.Predecessor, l.Successor, l.Corrects}, []any{
+				e.Predecessor,
+				e.Successor,
+				e.Corrects,
+			})
 	})
 	// A row about a subject may settle a doubt that only other provinces have, so its time matters even if its status is in force here.
-	news := r.links != "" || e.Kind == statuslog.KindIssuance || (e.Kind == statuslog.KindAffirmation && s.Entry == nil) ||
-		(r.bySubject && (stated > s.Since || (!stated.IsZero() && r.status == statuslog.StatusValid && !e.Expires.IsZero()))) ||
+	news := r.links != "" ||
+		e.Kind == statuslog.KindIssuance ||
+		(e.Kind == statuslog.KindAffirmation && s.Entry == nil) ||
+		(r.bySubject &&
+			(stated > s.Since || (!stated.IsZero() && r.status == statuslog.StatusValid && !e.Expires.IsZero()))) ||
 		(s.VoidEnd != nil && (e.Kind == statuslog.KindAffirmation || !e.Expires.IsZero())) ||
-		(r.status == statuslog.StatusValid && e.Expires > now && e.Expires != s.Expires) // see supplement for a passed end
+		// see supplement for a passed end
+		(r.status == statuslog.StatusValid && e.Expires > now && e.Expires != s.Expires)
 	adverse := s.Status != statuslog.StatusValid && s.Status != statuslog.StatusInDoubt
 	switch {
-	case r.key.kind() == 0, r.flaw.hidesStatus() && (s.Status != statuslog.StatusValid || e.Kind == statuslog.KindIssuance):
+	case r.key.kind() == 0,
+		r.flaw.hidesStatus() && (s.Status != statuslog.StatusValid || e.Kind == statuslog.KindIssuance):
 		return nil, r.flaw
 	case r.flaw.hidesStatus():
 		want = row{key: r.key, status: statuslog.StatusOther, word: sourceCodePrefix + ":" + r.flaw.String()}
 	case r.effective > now.Add(clockSlack):
 		return nil, NotYet
-	case adverse && s.Status == statuslog.StatusOther && fromConnector(s.Entry): // it stood for a bad row, which this one corrects
+	case adverse && s.Status == statuslog.StatusOther && fromConnector(s.Entry):
+		// it stood for a bad row, which this one corrects
 	case logged, !news && (r.status == s.Status || (s.Final && r.status.Final())):
 		return nil, r.flaw
 	case e.Corrects != nil, r.status.Final():
 	case s.Final:
 		return nil, Final
-	case adverse && cmp.Or(stated, written) < s.Since, adverse && stated.IsZero() && written < s.Entry.Recorded: // it may be backdated
+	case adverse && cmp.Or(stated, written) < s.Since, adverse && stated.IsZero() && written < s.Entry.Recorded:
+		// it may be backdated
 		return nil, Older
 	}
 	if e.Corrects != nil { // the event that it reverses must not delay it
@@ -218,6 +237,10 @@ func decideChange(r *row, h *history, written, now trust.Time) (*statuslog.Event
 	if n > 0 && h.entries[n-1].Ref.Position == math.MaxUint64 && h.entries[n-1].Effective == next.Effective {
 		return nil, Twice // a batch cannot have both
 	}
-	h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: math.MaxUint64}, Recorded: written, Event: *next})
+	h.entries = append(h.entries, statuslog.Entry{
+		Ref:      statuslog.EventRef{Position: math.MaxUint64},
+		Recorded: written,
+		Event:    *next,
+	})
 	return next, cmp.Or(full, r.flaw)
 }

@@ -11,10 +11,15 @@ import (
 // A comparison encodes and decodes each row several times, so rows have an encoding without reflection: the key, then varints, then texts
 // with their lengths, then subjects.
 
-var errDamaged = errors.New("the state directory is damaged; remove it, and the next run reads the log and the table again")
+var errDamaged = errors.New(
+	"the state directory is damaged; remove it, and the next run reads the log and the table again",
+)
 
 func (r *row) flags() [10]*bool {
-	return [...]*bool{&r.undated, &r.bySubject, &r.missing, &r.afterAdverse, &r.affirms, &r.byDigest, &r.stated, &r.lower, &r.local, &r.pins}
+	return [...]*bool{
+		&r.undated, &r.bySubject, &r.missing, &r.afterAdverse, &r.affirms, &r.byDigest, &r.stated, &r.lower,
+		&r.local, &r.pins,
+	}
 }
 
 func (r *row) texts() [4]*string { return [...]*string{&r.name, &r.reason, &r.word, &r.links} }
@@ -27,7 +32,10 @@ func (r *row) appendTo(b []byte) []byte {
 			flags |= 1 << i
 		}
 	}
-	for _, n := range [...]int64{flags, int64(r.status), int64(r.flaw), int64(r.effective), int64(r.expires), r.at, r.before, int64(r.since), int64(r.batch), r.spelling} {
+	for _, n := range [...]int64{
+		flags, int64(r.status), int64(r.flaw), int64(r.effective), int64(r.expires), r.at, r.before,
+		int64(r.since), int64(r.batch), r.spelling,
+	} {
 		b = binary.AppendVarint(b, n)
 	}
 	for _, text := range r.texts() {

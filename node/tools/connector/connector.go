@@ -33,12 +33,18 @@ type Config struct {
 	Dir    string // the state directory; created if it is missing
 	Log    *slog.Logger
 
-	Words   map[string]statuslog.Status // the source's own words for statuses; 正常 is valid unless it is among them
-	Zone    *time.Location              // of the times that have none; default: China
-	Poll    time.Duration               // between two passes of Run; default: DefaultPoll
-	Compare time.Duration               // at most between two comparisons of a source that can follow changes; default: DefaultCompare
-	Limit   int                         // changes of one kind in a day that need no confirmation; default: by the size of the table
-	DryRun  bool                        // send nothing and leave the state as it is; the report lists the events. It is for one call of Pass or Apply
+	// the source's own words for statuses; 正常 is valid unless it is among them
+	Words map[string]statuslog.Status
+	// of the times that have none; default: China
+	Zone *time.Location
+	// between two passes of Run; default: DefaultPoll
+	Poll time.Duration
+	// at most between two comparisons of a source that can follow changes; default: DefaultCompare
+	Compare time.Duration
+	// changes of one kind in a day that need no confirmation; default: by the size of the table
+	Limit int
+	// send nothing and leave the state as it is; the report lists the events. It is for one call of Pass or Apply
+	DryRun bool
 }
 
 // The defaults of Config.
@@ -166,7 +172,8 @@ func (c *Connector) Run(ctx context.Context) error {
 			hasInterval = dropped == nil
 		}
 		rest := c.within(c.cfg.Poll, 10)
-		if c.compared == nil || !c.compared.Follows || (c.unsettled && !first) { // the next pass will be as long, and must not keep the source busy
+		// the next pass will be as long, and must not keep the source busy
+		if c.compared == nil || !c.compared.Follows || (c.unsettled && !first) {
 			rest = max(rest, min(time.Since(start), c.within(c.cfg.Compare, 4)))
 		}
 		if delay.Sleep(ctx, rest) != nil {
@@ -235,8 +242,13 @@ func (c *Connector) pass(ctx context.Context) error {
 	if c.compared == nil { // the log has lost its past meanwhile
 		return errLogChanged
 	}
-	asOf := c.compared.AsOf // a later read of changes misses deleted rows, late commits and updates that leave the time alone
-	if c.unsettled || c.failed || c.cfg.DryRun || c.authority.Interval == 0 || asOf.Sub(c.signed) < c.within(time.Minute, 4) {
+	// a later read of changes misses deleted rows, late commits and updates that leave the time alone
+	asOf := c.compared.AsOf
+	if c.unsettled ||
+		c.failed ||
+		c.cfg.DryRun ||
+		c.authority.Interval == 0 ||
+		asOf.Sub(c.signed) < c.within(time.Minute, 4) {
 		return nil
 	}
 	return c.heartbeat(ctx, asOf)
@@ -291,8 +303,13 @@ func (c *Connector) useComparison(ctx context.Context, whole *reading) error {
 	}
 	slow := c.within(whole.took, 4) < whole.took // a heartbeat must last for two comparisons and the rest between them
 	if slow && !c.slow {
-		c.cfg.Log.Warn("the table is too large for the heartbeat interval, so the heartbeat may become overdue; set an interval of at least four times what a comparison takes",
-			"comparison", whole.took.Round(time.Millisecond), "interval", time.Duration(c.authority.Interval)*time.Second)
+		c.cfg.Log.Warn(
+			"the table is too large for the heartbeat interval, so the heartbeat may become overdue; set an interval of at least four times what a comparison takes",
+			"comparison",
+			whole.took.Round(time.Millisecond),
+			"interval",
+			time.Duration(c.authority.Interval)*time.Second,
+		)
 	}
 	whole.rows = nil
 	c.slow = slow

@@ -24,7 +24,10 @@ var exampleRate = config.Rate{PerSecond: 200, Burst: 400}
 
 func TestDatabases(t *testing.T) {
 	program := tier.Program(t)
-	for name, start := range map[string]func(context.Context) (*servers.Database, error){"PostgreSQL": servers.StartPostgreSQL, "MariaDB": servers.StartMariaDB} {
+	for name, start := range map[string]func(context.Context) (*servers.Database, error){
+		"PostgreSQL": servers.StartPostgreSQL,
+		"MariaDB":    servers.StartMariaDB,
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			db := servers.ForTest(t, start)
@@ -58,7 +61,9 @@ func TestDatabases(t *testing.T) {
 				t.Run(name, func(t *testing.T) { test(w.office(t, db, 100)) })
 			}
 			t.Run("TLS", func(t *testing.T) { ownCA(w.office(t, db, 100)) }) // last, because it changes the server
-			t.Run("second officer", func(t *testing.T) { secondOfficer(newWorld(t, config.Rate{}, 3).office(t, db, 100)) })
+			t.Run("second officer", func(t *testing.T) {
+				secondOfficer(newWorld(t, config.Rate{}, 3).office(t, db, 100))
+			})
 			t.Run("rate limit", func(t *testing.T) {
 				o := newWorld(t, config.Rate{PerSecond: 2, Burst: 2}, 0).office(t, db, 100)
 				o.set("吊销", "n < 40")
@@ -87,7 +92,8 @@ func following(o *office) {
 	pass(3)
 	o.set("正常", "n = 1")
 	o.sql("INSERT INTO $T VALUES (2, '%s', '正常', CURRENT_TIMESTAMP(6))", o.id(2)) // beside the row that suspends it
-	o.sql("UPDATE $T SET zt = '注销' WHERE n = 3; DELETE FROM $T WHERE n = 4")      // like a late commit, these leave no new time
+	// like a late commit, these leave no new time
+	o.sql("UPDATE $T SET zt = '注销' WHERE n = 3; DELETE FROM $T WHERE n = 4")
 	pass(4)
 	o.want("revoked valid suspended - -")
 	done()
@@ -98,7 +104,9 @@ func following(o *office) {
 	defer done()
 	pass(0)
 	o.sql("UPDATE $T SET zt = '注销' WHERE n = 5; DELETE FROM $T WHERE n = 6")
-	o.until(c, "a comparison in the background has found both", func(out connector.Outcome) bool { return out.Sent == 2 })
+	o.until(c, "a comparison in the background has found both", func(out connector.Outcome) bool {
+		return out.Sent == 2
+	})
 	o.want("revoked valid suspended cancelled other cancelled other -")
 	o.wantReport("missing", "twice")
 }
@@ -107,9 +115,11 @@ func badRows(o *office) {
 	o.once(0, false) // a first load would refuse the words
 	o.set("挂起", "n = 0")
 	o.set("吊销", "n = 3")
-	o.sql("UPDATE $T SET zt = NULL WHERE n = 1; INSERT INTO $T VALUES (2, '%s', '吊销', NULL), (3, '%s', '吊销', NULL)", strings.ToLower(o.id(2)+"x"), o.id(3))
+	o.sql("UPDATE $T SET zt = NULL WHERE n = 1; INSERT INTO $T VALUES (2, '%s', '吊销', NULL), (3, '%s', '吊销', NULL)",
+		strings.ToLower(o.id(2)+"x"), o.id(3))
 	other := &office{Authority: o.Provinces[province].Authorities[0]}
-	o.sql("INSERT INTO $T VALUES (102, '%s', '吊销', NULL), (-1, NULL, '吊销', NULL), (-2, '%s', '吊销', NULL)", o.id(2), other.id(1))
+	o.sql("INSERT INTO $T VALUES (102, '%s', '吊销', NULL), (-1, NULL, '吊销', NULL), (-2, '%s', '吊销', NULL)",
+		o.id(2), other.id(1))
 	must(0, connector.Confirm(o.cfg.Dir, o.once(5, true).Hold.Code))
 	o.once(0, false)
 	o.want("other other other revoked -")
@@ -121,7 +131,9 @@ func badRows(o *office) {
 
 	o.cfg.Words["挂起"] = 2
 	o.set("正常", "n = 1")
-	o.sql("DELETE FROM $T WHERE n = 102 OR n < 0; UPDATE $T SET id = CONCAT('verbatim:', id) WHERE zt = '吊销' AND n = 2")
+	o.sql(
+		"DELETE FROM $T WHERE n = 102 OR n < 0; UPDATE $T SET id = CONCAT('verbatim:', id) WHERE zt = '吊销' AND n = 2",
+	)
 	o.once(3, false)
 	o.want("suspended valid valid revoked -")
 	o.wantReport()
@@ -164,7 +176,10 @@ func firstLoad(o *office) {
 	o.set("吊销", "n = 0")
 	o.set("暂停", "n = 1")
 	_, err := o.try()
-	if !errors.Is(err, connector.ErrUnmapped) || !strings.Contains(err.Error(), `"暂停"`) || len(o.events()) > 0 || !o.profile().Overdue {
+	if !errors.Is(err, connector.ErrUnmapped) ||
+		!strings.Contains(err.Error(), `"暂停"`) ||
+		len(o.events()) > 0 ||
+		!o.profile().Overdue {
 		o.Fatalf("Pass() with a word that is not mapped = %v, want an error that names it, and nothing sent", err)
 	}
 	o.cfg.Words["暂停"] = statuslog.StatusSuspended
@@ -207,7 +222,9 @@ func massChanges(o *office) {
 		o.Fatalf("after the confirmation: %+v with the hold %+v, want 41 sent and the later 59 held", out, out.Hold)
 	}
 	o.set("正常", "n > 0")
-	o.until(c, "the reinstatements are held", func(out connector.Outcome) bool { return held(out) && out.Hold.Lifted == 40 && out.Sent == 41 })
+	o.until(c, "the reinstatements are held", func(out connector.Outcome) bool {
+		return held(out) && out.Hold.Lifted == 40 && out.Sent == 41
+	})
 }
 
 func restored(o *office) {
@@ -233,7 +250,9 @@ func restored(o *office) {
 
 // rebuilt loses the state directory, and the table returns to a backup from before two suspensions. One of them was backdated.
 func rebuilt(o *office) {
-	o.sql("ALTER TABLE $T ADD began varchar(20); UPDATE $T SET changed = '2025-01-01 08:00:00'; CREATE TABLE b$T AS SELECT * FROM $T")
+	o.sql(
+		"ALTER TABLE $T ADD began varchar(20); UPDATE $T SET changed = '2025-01-01 08:00:00'; CREATE TABLE b$T AS SELECT * FROM $T",
+	)
 	o.database.Query = "SELECT id AS identifier, zt AS status, changed, began AS effective FROM " + o.table
 	o.once(0, false)
 	o.sql("UPDATE $T SET began = '2024-06-01' WHERE n = 1")
@@ -295,7 +314,9 @@ func badQueries(o *office) {
 	fails := func(what, want string) {
 		o.Helper()
 		_, err := o.try()
-		if err == nil || !strings.Contains(strings.ToLower(err.Error()), want) || strings.Contains(err.Error(), servers.DatabasePassword) {
+		if err == nil ||
+			!strings.Contains(strings.ToLower(err.Error()), want) ||
+			strings.Contains(err.Error(), servers.DatabasePassword) {
 			o.Errorf("Pass() with %s = %v, want an error with %q and no password", what, err, want)
 		}
 	}
@@ -316,7 +337,11 @@ func badQueries(o *office) {
 	fails("a server without TLS", "tls")
 	o.database.Address = strings.Replace(o.db.Address, "@", "x@", 1)
 	fails("a wrong password", "password")
-	o.database = source.Config{Address: o.db.Address, Query: strings.ReplaceAll(start, "$T", o.table) + " WHERE " + sleep, Timeout: 200 * time.Millisecond}
+	o.database = source.Config{
+		Address: o.db.Address,
+		Query:   strings.ReplaceAll(start, "$T", o.table) + " WHERE " + sleep,
+		Timeout: 200 * time.Millisecond,
+	}
 	fails("a database that hangs", "has sent nothing")
 	if !o.profile().Overdue {
 		o.Error("an issuer heartbeat without a successful read")

@@ -34,8 +34,14 @@ func sourceCode(word string) string {
 func merge(group []row) row {
 	group = prevailing(group)
 	r := slices.MaxFunc(group, func(a, b row) int { // any rule will do that ignores the order of the table
-		return cmp.Or(cmp.Compare(a.version, b.version), cmp.Compare(a.at, b.at), cmp.Compare(a.effective, b.effective), cmp.Compare(a.expires, b.expires),
-			cmp.Compare(a.reason, b.reason), slices.CompareFunc(a.other, b.other, func(a, b trust.Subject) int { return bytes.Compare(a[:], b[:]) }))
+		return cmp.Or(
+			cmp.Compare(a.version, b.version),
+			cmp.Compare(a.at, b.at),
+			cmp.Compare(a.effective, b.effective),
+			cmp.Compare(a.expires, b.expires),
+			cmp.Compare(a.reason, b.reason),
+			slices.CompareFunc(a.other, b.other, func(a, b trust.Subject) int { return bytes.Compare(a[:], b[:]) }),
+		)
 	})
 	r.spelling = 0
 	for i := range group {
@@ -91,14 +97,19 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 	case r.missing:
 		r = *last
 		if settled != nil && !r.expires.IsZero() && (settled.expires.IsZero() || settled.expires > r.expires) {
-			r.expires = settled.expires // the mass-change limit may have held the earlier end, and it does not count obsolete rows
+			// the mass-change limit may have held the earlier end, and it does not count obsolete rows
+			r.expires = settled.expires
 		}
 		r.missing = true
 		r.since = pass
 		return r, !last.missing
 	case r.flaw == Twice || r.flaw == Malformed || r.status == last.status:
 		r.before = last.before
-		if r.at > last.at && !r.undated && !r.flaw.hidesStatus() && r.status != statuslog.StatusValid && !r.status.Final() {
+		if r.at > last.at &&
+			!r.undated &&
+			!r.flaw.hidesStatus() &&
+			r.status != statuslog.StatusValid &&
+			!r.status.Final() {
 			r.before = max(r.before, r.at)
 		}
 		r.status = last.status
@@ -113,7 +124,9 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		if last.flaw.hidesStatus() || (last.status == statuslog.StatusValid && unknownTime < r.at && r.at < last.at) {
 			r.before = max(last.before, last.at-1)
 		}
-		r.afterAdverse = settled != nil && settled.status != statuslog.StatusValid && settled.status != statuslog.StatusOther
+		r.afterAdverse = settled != nil &&
+			settled.status != statuslog.StatusValid &&
+			settled.status != statuslog.StatusOther
 		return r, true
 	}
 	if last.missing || r.flaw != last.flaw || (r.key.kind() == 0 && r.spelling > last.spelling) ||
@@ -121,9 +134,18 @@ func (r row) after(last, settled *row, pass uint64) (_ row, changed bool) {
 		return r, true
 	}
 	r.since = last.since
-	return r, r.effective != last.effective || r.expires != last.expires || r.reason != last.reason || r.spelling != last.spelling ||
-		r.before != last.before || r.affirms != last.affirms || !slices.Equal(r.subjects, last.subjects) ||
-		r.version != last.version || r.lower != last.lower || r.local != last.local || r.pins != last.pins || !slices.Equal(r.other, last.other)
+	return r, r.effective != last.effective ||
+		r.expires != last.expires ||
+		r.reason != last.reason ||
+		r.spelling != last.spelling ||
+		r.before != last.before ||
+		r.affirms != last.affirms ||
+		!slices.Equal(r.subjects, last.subjects) ||
+		r.version != last.version ||
+		r.lower != last.lower ||
+		r.local != last.local ||
+		r.pins != last.pins ||
+		!slices.Equal(r.other, last.other)
 }
 
 // obsolete reports whether a missing row concerns no licence that could still pass.
@@ -204,7 +226,8 @@ func decide(r *row, h history, now trust.Time) (*statuslog.Event, Problem) {
 		return nil, 0
 	case s.Final && !want.status.Final() && !problem.hidesStatus():
 		return nil, Final
-	case s.Final, problem.hidesStatus() && s.Status != statuslog.StatusValid: // "other" must not replace what a person has to lift
+	case s.Final, problem.hidesStatus() && s.Status != statuslog.StatusValid:
+		// "other" must not replace what a person has to lift
 		return nil, problem
 	case s.Status == statuslog.StatusInDoubt && want.status == statuslog.StatusValid:
 		return nil, InDoubt
@@ -252,7 +275,9 @@ func mayReplace(r *row, e *statuslog.Entry, now trust.Time) Problem {
 // aboutRow reports whether the connector sent e because of a defect of the row, such as its absence, and not because of its status. The
 // source has no time for such a defect, so the event ends when the defect does, without a comparison of times.
 func aboutRow(e *statuslog.Entry) bool {
-	return slices.ContainsFunc([]Problem{Missing, Twice, Malformed, ByPerson}, func(p Problem) bool { return e.SourceCode == sourceCode(p.String()) })
+	return slices.ContainsFunc([]Problem{Missing, Twice, Malformed, ByPerson}, func(p Problem) bool {
+		return e.SourceCode == sourceCode(p.String())
+	})
 }
 
 // eventFor returns the event that gives the status of r to a licence whose state is s.

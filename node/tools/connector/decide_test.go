@@ -41,13 +41,23 @@ func play(t *testing.T, story string) string {
 		}
 		who, word, stated := strings.Cut(text, ":")
 		status, _ := statuslog.ParseStatus(cmp.Or(word, who))
-		entry := statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Number: uint64(i + 1), Recorded: dayOne + day*trusttest.Day, Void: who == "void"}
+		entry := statuslog.Entry{
+			Ref:      statuslog.EventRef{Position: uint64(i)},
+			Number:   uint64(i + 1),
+			Recorded: dayOne + day*trusttest.Day,
+			Void:     who == "void",
+		}
 		if step == "lost" {
 			last = nil
 			continue
 		}
 		if stated {
-			entry.Event = statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: status, Effective: entry.Recorded}
+			entry.Event = statuslog.Event{
+				Kind:      statuslog.KindCredential,
+				Subject:   h.subject,
+				Status:    status,
+				Effective: entry.Recorded,
+			}
 			if who == "unseen" {
 				entry.Effective = dayOne
 				entry.SourceCode = sourceCodePrefix
@@ -60,7 +70,10 @@ func play(t *testing.T, story string) string {
 		}
 		r := row{key: someKey, status: status, at: int64(entry.Recorded) * 1e6, missing: step == "missing"}
 		if step == "twice" {
-			r = merge([]row{{key: someKey, status: statuslog.StatusValid}, {key: someKey, status: statuslog.StatusRevoked}})
+			r = merge([]row{
+				{key: someKey, status: statuslog.StatusValid},
+				{key: someKey, status: statuslog.StatusRevoked},
+			})
 		} else if status == 0 {
 			r.status = statuslog.StatusOther
 			r.flaw = UnknownStatus
@@ -88,26 +101,30 @@ func TestDecide(t *testing.T) {
 		flapping += fmt.Sprintf("suspended@%d valid@%d ", 2*day-70, 2*day-69)
 	}
 	for story, want := range map[string]string{
-		"valid@1 suspended@2 valid@3":                                   "valid -",
-		"suspended@2 not-active@3":                                      "not-active -",
-		"valid@1 revoked@2 valid@3":                                     "revoked final",
-		"revoked@2 cancelled@3":                                         "revoked -",
-		"valid@1 suspended@2 valid@1":                                   "suspended older", // a restore
-		"valid@1 suspended@2 valid@1 valid@9":                           "suspended older", // and then a change of address
-		"valid@1 suspended@1 valid@1":                                   "suspended older", // the suspension left the time alone
-		"suspended@1 valid@1":                                           "suspended older",
-		"valid@1 gibberish@1 valid@1":                                   "other older",
-		"suspended@2 valid@3 suspended@2 valid@3":                       "valid -", // a slow comparison
-		"valid@1 suspended@2 valid@1 missing valid@9":                   "suspended older",
-		"valid@1 suspended@2 valid@1 twice valid@9":                     "suspended older",
-		"valid@1 suspended@2 valid@1 suspended@4 valid@5":               "valid -",
-		"valid@1 suspended@2 suspended@5 valid@5":                       "suspended older", // a change of address, and then a reinstatement without a time
-		"valid@1 suspended@2 suspended@5 valid@6":                       "valid -",
-		"unseen:suspended@5 valid@3":                                    "suspended older",
-		"unseen:suspended@5 valid@5":                                    "suspended older",
-		"unseen:suspended@5 valid@6":                                    "valid -",
-		"unseen:suspended@5 suspended@2 valid@3":                        "valid -",         // the event was sent late
-		"suspended@0 unseen:valid@2 unseen:suspended@5 valid@2":         "suspended older", // the state directory is older than the backup
+		"valid@1 suspended@2 valid@3": "valid -",
+		"suspended@2 not-active@3":    "not-active -",
+		"valid@1 revoked@2 valid@3":   "revoked final",
+		"revoked@2 cancelled@3":       "revoked -",
+		"valid@1 suspended@2 valid@1": "suspended older", // a restore
+		// and then a change of address
+		"valid@1 suspended@2 valid@1 valid@9": "suspended older",
+		// the suspension left the time alone
+		"valid@1 suspended@1 valid@1":                     "suspended older",
+		"suspended@1 valid@1":                             "suspended older",
+		"valid@1 gibberish@1 valid@1":                     "other older",
+		"suspended@2 valid@3 suspended@2 valid@3":         "valid -", // a slow comparison
+		"valid@1 suspended@2 valid@1 missing valid@9":     "suspended older",
+		"valid@1 suspended@2 valid@1 twice valid@9":       "suspended older",
+		"valid@1 suspended@2 valid@1 suspended@4 valid@5": "valid -",
+		// a change of address, and then a reinstatement without a time
+		"valid@1 suspended@2 suspended@5 valid@5": "suspended older",
+		"valid@1 suspended@2 suspended@5 valid@6": "valid -",
+		"unseen:suspended@5 valid@3":              "suspended older",
+		"unseen:suspended@5 valid@5":              "suspended older",
+		"unseen:suspended@5 valid@6":              "valid -",
+		"unseen:suspended@5 suspended@2 valid@3":  "valid -", // the event was sent late
+		// the state directory is older than the backup
+		"suspended@0 unseen:valid@2 unseen:suspended@5 valid@2":         "suspended older",
 		"valid@1 gibberish@2 lost valid@1":                              "other older",
 		"valid@1 missing lost valid@1":                                  "valid -",
 		"valid@1 person:suspended@2 valid@3":                            "suspended by-person",
@@ -142,7 +159,10 @@ func TestDecide(t *testing.T) {
 
 // An old list of changes that is sent again must not lift a later suspension, even if that is backdated to before the list.
 func TestOldListOfChanges(t *testing.T) {
-	suspension := statuslog.Entry{Recorded: dayOne + 20, Event: statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusSuspended, Effective: dayOne}}
+	suspension := statuslog.Entry{
+		Recorded: dayOne + 20,
+		Event:    statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusSuspended, Effective: dayOne},
+	}
 	for written, want := range map[trust.Time]Problem{dayOne + 10: Older, dayOne + 30: 0} {
 		h := history{subject: someKey.subject(), entries: []statuslog.Entry{suspension}}
 		e, got := decideChange(&row{key: someKey, status: statuslog.StatusValid}, &h, written, dayOne+40)
@@ -249,13 +269,20 @@ func TestSeveralKeys(t *testing.T) {
 	}
 	files := testParser(3, 2, 1)
 	codes := testParser(3, 2, 1)
-	codes.anchors = []list.Anchor{{Roles: []list.Role{list.RoleIssuer}, CredentialTypes: []string{licenceType}, Formats: []string{"HT1"}}}
+	codes.anchors = []list.Anchor{{
+		Roles:           []list.Role{list.RoleIssuer},
+		CredentialTypes: []string{licenceType},
+		Formats:         []string{"HT1"},
+	}}
 	if subject(files) != files.keys[0].Subject(id) || subject(codes) != codes.keys[2].Subject(id) {
 		t.Error("a first event must use the current key, or the oldest if the type has codes")
 	}
 	w := s.change()
 	used := files.keys[1].Subject(id)
-	err := cmp.Or(w.putEntry(&statuslog.Entry{Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: used}}), w.commit(false))
+	err := cmp.Or(
+		w.putEntry(&statuslog.Entry{Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: used}}),
+		w.commit(false),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -269,7 +296,12 @@ func TestSorter(t *testing.T) {
 	want := map[key][]row{}
 	defer s.close()
 	for i := range 3000 {
-		r := row{key: keyOf(1, trust.Subject(sm3.Sum(fmt.Append(nil, rand.N(1000))))), name: strings.Repeat("n", i%500), at: int64(i), afterAdverse: i%2 == 0}
+		r := row{
+			key:          keyOf(1, trust.Subject(sm3.Sum(fmt.Append(nil, rand.N(1000))))),
+			name:         strings.Repeat("n", i%500),
+			at:           int64(i),
+			afterAdverse: i%2 == 0,
+		}
 		r.key[0] %= 4 // so that buffers fill
 		r.subjects = []trust.Subject{r.key.subject()}
 		want[r.key] = append(want[r.key], r)
@@ -301,7 +333,11 @@ func TestLocalNames(t *testing.T) {
 	}
 	var log strings.Builder
 	rows := "identifier,status\n" + identifier.LocalName(kind, own, "1") + ",revoked\n"
-	c := trusttest.Must(Open(Config{Dir: t.TempDir(), Source: source.File{Content: strings.NewReader(rows)}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
+	c := trusttest.Must(Open(Config{
+		Dir:    t.TempDir(),
+		Source: source.File{Content: strings.NewReader(rows)},
+		Log:    slog.New(slog.NewTextHandler(&log, nil)),
+	}))
 	defer c.Close()
 	for range 2 {
 		trusttest.Must(c.read(t.Context(), p.authority, time.Time{}, true)).rows.close()

@@ -46,7 +46,12 @@ func spellings(o *office) {
 }
 
 func unnamed(o *office) {
-	for n, id := range []string{o.id(0) + "\u200b", strings.Replace(o.id(1), ".", " .", 1), strings.ReplaceAll(o.id(2), "1", "１"), "沪字第3号"} {
+	for n, id := range []string{
+		o.id(0) + "\u200b",
+		strings.Replace(o.id(1), ".", " .", 1),
+		strings.ReplaceAll(o.id(2), "1", "１"),
+		"沪字第3号",
+	} {
 		o.sql("UPDATE $T SET id = '%s', zt = '吊销' WHERE n = %d", id, n)
 	}
 	o.sql("INSERT INTO $T VALUES (-1, NULL, '正常', NULL), (-2, NULL, '吊销', NULL)")
@@ -123,7 +128,10 @@ func ownCA(o *office) {
 	web := httptest.NewTLSServer(nil) // its certificate is for 127.0.0.1
 	web.Close()
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw})
-	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(web.TLS.Certificates[0].PrivateKey))})
+	key := pem.EncodeToMemory(&pem.Block{
+		Type:  "PRIVATE KEY",
+		Bytes: must(x509.MarshalPKCS8PrivateKey(web.TLS.Certificates[0].PrivateKey)),
+	})
 	file := filepath.Join(o.TempDir(), "ca.pem")
 	must(0, os.WriteFile(file, certificate, 0o600))
 	o.database.Address += "?sslrootcert=" + file

@@ -80,8 +80,18 @@ func TestVoidEndsAreSettled(t *testing.T) {
 		"the table has no end":    {sourceCodePrefix, row{}, statuslog.StatusValid, 0},
 		"a person's end":          {"", row{expires: now + 400*trusttest.Day}, statuslog.StatusInDoubt, InDoubt},
 		"and the row's is due":    {"", row{expires: now + 3600}, statuslog.StatusInDoubt, InDoubt},
-		"a list repeats it":       {"", row{stated: true, bySubject: true, effective: end - 1, expires: end}, statuslog.StatusExpired, 0},
-		"a list disowns it":       {"", row{stated: true, bySubject: true, effective: now, expires: statuslog.NoEnd}, statuslog.StatusValid, 0},
+		"a list repeats it": {
+			"",
+			row{stated: true, bySubject: true, effective: end - 1, expires: end},
+			statuslog.StatusExpired,
+			0,
+		},
+		"a list disowns it": {
+			"",
+			row{stated: true, bySubject: true, effective: now, expires: statuslog.NoEnd},
+			statuslog.StatusValid,
+			0,
+		},
 	} {
 		h := history{
 			subject: someKey.subject(),
@@ -107,7 +117,11 @@ func TestVoidEndsAreSettled(t *testing.T) {
 			if r.stated {
 				e, problem = decideChange(&r, &h, now, now)
 			} else if e, problem = v.supplement(&r, h, nil, 0, now); e != nil {
-				h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: 1}, Recorded: now, Event: *e})
+				h.entries = append(h.entries, statuslog.Entry{
+					Ref:      statuslog.EventRef{Position: 1},
+					Recorded: now,
+					Event:    *e,
+				})
 			}
 			if pass == 1 && e != nil {
 				t.Errorf("%s: the second pass sends %+v", name, e)
@@ -145,7 +159,14 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 	pin := func(source string, link *trust.Subject) E {
 		return event(statuslog.KindCredential, file, source, 0, link)
 	}
-	revocation := E{Event: statuslog.Event{Kind: statuslog.KindCredential, Subject: revoked, Status: statuslog.StatusRevoked, Effective: dayOne}}
+	revocation := E{
+		Event: statuslog.Event{
+			Kind:      statuslog.KindCredential,
+			Subject:   revoked,
+			Status:    statuslog.StatusRevoked,
+			Effective: dayOne,
+		},
+	}
 	for name, entries := range map[string][]E{
 		"the only affirmation has an end": {affirm("", dayOne+1, nil)},
 		"an end with the row's link":      {affirm(sourceCodePrefix, 0, &licence), affirm("", dayOne+1, &licence)},
@@ -164,7 +185,14 @@ func TestVoidEventsOfPersonsStay(t *testing.T) {
 			trusttest.Must(0, w.commit(false))
 			v := s.view()
 			defer v.close()
-			r := row{key: someKey, subjects: []trust.Subject{file}, other: []trust.Subject{licence}, affirms: true, pins: true, status: statuslog.StatusValid}
+			r := row{
+				key:      someKey,
+				subjects: []trust.Subject{file},
+				other:    []trust.Subject{licence},
+				affirms:  true,
+				pins:     true,
+				status:   statuslog.StatusValid,
+			}
 			if entries[0].Kind == statuslog.KindCredential {
 				if e := v.pin(&r, v.historyOf(statuslog.KindCredential, file)); e != nil {
 					t.Errorf("pin() = %+v, want nil", e)
@@ -195,21 +223,34 @@ func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
 				e.Kind = statuslog.KindAffirmation
 				e.Subject = file
 				e.Status = statuslog.StatusValid
-				trusttest.Must(0, w.putEntry(&statuslog.Entry{Ref: statuslog.EventRef{Position: position}, Recorded: onDay(21), Void: void, Event: e}))
+				trusttest.Must(0, w.putEntry(&statuslog.Entry{
+					Ref:      statuslog.EventRef{Position: position},
+					Recorded: onDay(21),
+					Void:     void,
+					Event:    e,
+				}))
 				trusttest.Must(0, w.commit(false))
 				position++
 			}
 			add(statuslog.Event{Effective: onDay(1), Expires: onDay(5), SourceCode: sourceCodePrefix}, false)
 			add(statuslog.Event{Effective: onDay(20), Expires: onDay(200), SourceCode: sourceCodePrefix}, false)
 			add(statuslog.Event{Effective: effective, Expires: onDay(100)}, true)
-			r := row{key: someKey, subjects: []trust.Subject{file}, other: []trust.Subject{licence}, affirms: true, status: statuslog.StatusValid, expires: onDay(400)}
+			r := row{
+				key:      someKey,
+				subjects: []trust.Subject{file},
+				other:    []trust.Subject{licence},
+				affirms:  true,
+				status:   statuslog.StatusValid,
+				expires:  onDay(400),
+			}
 			for pass := range 2 {
 				v := s.view()
 				e, problem := v.affirmation(&r, onDay(22))
 				h := v.historyOf(statuslog.KindAffirmation, file)
 				v.close()
 				if problem != InDoubt || (e != nil) != (pass == 0) {
-					t.Fatalf("pass %d: affirmation() = %+v, %d; want one event, and always the problem InDoubt", pass, e, problem)
+					t.Fatalf("pass %d: affirmation() = %+v, %d; want one event, and always the problem InDoubt",
+						pass, e, problem)
 				}
 				for _, at := range []trust.Time{onDay(0) + 1, onDay(15)} {
 					if statuslog.Fold(h.entries, at).At(at).Status == statuslog.StatusValid {
@@ -218,7 +259,10 @@ func TestALinkLeavesAPersonsVoidEnd(t *testing.T) {
 				}
 				if e != nil {
 					add(*e, false)
-				} else if got := h.state().At(onDay(101)); got.Licence == nil || *got.Licence != licence || got.Expires != onDay(200) || got.Status != statuslog.StatusInDoubt {
+				} else if got := h.state().At(onDay(101)); got.Licence == nil ||
+					*got.Licence != licence ||
+					got.Expires != onDay(200) ||
+					got.Status != statuslog.StatusInDoubt {
 					t.Errorf("state = %+v, want the link, the end that counted, and the doubt", got)
 				}
 			}
@@ -234,7 +278,12 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 		e.Kind = statuslog.KindCredential
 		e.Subject = h.subject
 		e.Status = statuslog.StatusValid
-		h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(len(h.entries))}, Recorded: onDay(21), Void: void, Event: e})
+		h.entries = append(h.entries, statuslog.Entry{
+			Ref:      statuslog.EventRef{Position: uint64(len(h.entries))},
+			Recorded: onDay(21),
+			Void:     void,
+			Event:    e,
+		})
 	}
 	for name, c := range map[string]struct {
 		voidEnd               bool
@@ -249,7 +298,13 @@ func TestACorrectedEventDoesNotCount(t *testing.T) {
 			add(statuslog.Event{Effective: onDay(10), Expires: onDay(100)}, true)
 		}
 		add(statuslog.Event{Effective: onDay(15), Expires: onDay(c.corrected), Corrects: &statuslog.EventRef{}}, false)
-		e, _ := v.supplement(&row{key: someKey, status: statuslog.StatusValid, expires: onDay(c.table)}, h, nil, 0, onDay(c.now))
+		e, _ := v.supplement(
+			&row{key: someKey, status: statuslog.StatusValid, expires: onDay(c.table)},
+			h,
+			nil,
+			0,
+			onDay(c.now),
+		)
 		if e != nil {
 			add(*e, false)
 		}
@@ -274,7 +329,12 @@ func TestARenewalLeavesAPersonsVoidEnd(t *testing.T) {
 		e.Kind = statuslog.KindCredential
 		e.Subject = h.subject
 		e.Status = statuslog.StatusValid
-		h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(len(h.entries))}, Recorded: dayOne, Void: void, Event: e})
+		h.entries = append(h.entries, statuslog.Entry{
+			Ref:      statuslog.EventRef{Position: uint64(len(h.entries))},
+			Recorded: dayOne,
+			Void:     void,
+			Event:    e,
+		})
 	}
 	add(statuslog.Event{Effective: onDay(0), Expires: onDay(100), SourceCode: sourceCodePrefix}, false)
 	add(statuslog.Event{Effective: onDay(50), Expires: onDay(150)}, true)
@@ -314,9 +374,19 @@ func TestAnEndAfterABackdatedCorrection(t *testing.T) {
 			e.Kind = statuslog.KindCredential
 			e.Subject = h.subject
 			e.Status = statuslog.StatusValid
-			h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(i)}, Recorded: onDay(110), Event: e})
+			h.entries = append(h.entries, statuslog.Entry{
+				Ref:      statuslog.EventRef{Position: uint64(i)},
+				Recorded: onDay(110),
+				Event:    e,
+			})
 		}
-		e, problem := v.supplement(&row{key: someKey, status: statuslog.StatusValid, expires: c.table}, h, nil, 0, onDay(111))
+		e, problem := v.supplement(
+			&row{key: someKey, status: statuslog.StatusValid, expires: c.table},
+			h,
+			nil,
+			0,
+			onDay(111),
+		)
 		if (e != nil) != c.sends || problem != c.problem {
 			t.Errorf("%s: supplement() = %+v, %s; want an event: %v, and %s", name, e, problem, c.sends, c.problem)
 		}
@@ -341,10 +411,20 @@ func TestTheEndOfADeletedRow(t *testing.T) {
 	} {
 		h := history{subject: someKey.subject()}
 		log := func(e statuslog.Event, at trust.Time) {
-			h.entries = append(h.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: uint64(len(h.entries))}, Recorded: at, Event: e})
+			h.entries = append(h.entries, statuslog.Entry{
+				Ref:      statuslog.EventRef{Position: uint64(len(h.entries))},
+				Recorded: at,
+				Event:    e,
+			})
 		}
 		if test.renewed != 0 {
-			log(statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: statuslog.StatusValid, Effective: test.renewed, Expires: statuslog.NoEnd}, test.renewed)
+			log(statuslog.Event{
+				Kind:      statuslog.KindCredential,
+				Subject:   h.subject,
+				Status:    statuslog.StatusValid,
+				Effective: test.renewed,
+				Expires:   statuslog.NoEnd,
+			}, test.renewed)
 		}
 		last := row{key: someKey, status: statuslog.StatusValid, expires: end}
 		settled := last

@@ -224,12 +224,24 @@ func union(a, b []trust.Digest) []trust.Digest {
 
 // affirmation returns the event that affirms the file of a valid row, or changes its end or its licence. It returns nil if the log needs none.
 func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem Problem) {
-	if !r.affirms || r.missing || r.links != "" || r.status != statuslog.StatusValid || r.flaw.hidesStatus() || r.flaw == BadTime || r.effective > now.Add(clockSlack) {
+	if !r.affirms ||
+		r.missing ||
+		r.links != "" ||
+		r.status != statuslog.StatusValid ||
+		r.flaw.hidesStatus() ||
+		r.flaw == BadTime ||
+		r.effective > now.Add(clockSlack) {
 		return nil, problem
 	}
 	h := v.historyOf(statuslog.KindAffirmation, r.allSubjects()...)
 	s := h.state()
-	e := &statuslog.Event{Kind: statuslog.KindAffirmation, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: sourceCodePrefix, Expires: r.expires}
+	e := &statuslog.Event{
+		Kind:       statuslog.KindAffirmation,
+		Subject:    h.subject,
+		Status:     statuslog.StatusValid,
+		SourceCode: sourceCodePrefix,
+		Expires:    r.expires,
+	}
 	if r.other != nil {
 		licence := v.historyOf(statuslog.KindCredential, r.other...).subject
 		binds := func(linked trust.Subject) bool {
@@ -249,7 +261,8 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 	if v.voidEndOfPerson(r, h) {
 		return onlyLink(e, h, s), InDoubt
 	}
-	if r.expires.IsZero() && s.Entry != nil && !fromConnector(s.Entry) { // a table without that column must not undo a person's date
+	// a table without that column must not undo a person's date
+	if r.expires.IsZero() && s.Entry != nil && !fromConnector(s.Entry) {
 		e.Expires = s.Expires
 		e.SourceCode = ""
 	} else if v.endedByPerson(r, s.Entry) {
@@ -266,7 +279,8 @@ func (v *view) affirmation(r *row, now trust.Time) (_ *statuslog.Event, problem 
 		if ended(r.expires, now) {
 			e.Effective = min(e.Effective, r.expires-1)
 		}
-	case e.Licence == nil && ((s.Expires == e.Expires && void == nil) || (ended(s.Expires, now) && ended(e.Expires, now))),
+	case e.Licence == nil &&
+		((s.Expires == e.Expires && void == nil) || (ended(s.Expires, now) && ended(e.Expires, now))),
 		statuslog.HistoryLength(h.entries) >= statuslog.MaxHistory:
 		if s.At(now).Status == statuslog.StatusInDoubt || s.VoidLink != nil {
 			problem = cmp.Or(problem, InDoubt)

@@ -66,7 +66,8 @@ func filesByPath(o *office) {
 	write(3, twice.Data)
 	write(4, slices.Concat(files[4].Data, []byte("%later\n")))
 	write(5, pdftest.Alter(files[5].Data))
-	o.database.Query = fmt.Sprintf("SELECT CONCAT('%s/', n) AS file, zt AS status, changed FROM %s WHERE n < 7", dir, o.table)
+	o.database.Query = fmt.Sprintf("SELECT CONCAT('%s/', n) AS file, zt AS status, changed FROM %s WHERE n < 7",
+		dir, o.table)
 	o.set("暂扣", "n = 6")
 	o.once(5, false)
 	o.wantVerdict("valid", files[0], files[1], files[2], twice)
@@ -110,7 +111,8 @@ func filesInRows(o *office) {
 	from, to := pdftest.Gap(files[3].Data)
 	o.sql("UPDATE $T SET sm3 = '%s' WHERE n = 3", trust.Digest(sm3.Sum(files[3].Data[:from], files[3].Data[to:])))
 	o.sql("UPDATE $T SET ends = '2020-01-01' WHERE n = 2")
-	o.database.Query = "SELECT id AS identifier, pdf AS content, sm3 AS digest, ends AS expires, zt AS status, changed FROM " + o.table + " WHERE n < 4"
+	o.database.Query = "SELECT id AS identifier, pdf AS content, sm3 AS digest, ends AS expires, zt AS status, changed FROM " +
+		o.table + " WHERE n < 4"
 	o.once(8, false) // each file is affirmed, and each licence is pinned or has ended
 	o.wantVerdict("valid", files[0], files[1], files[3])
 	o.wantVerdict("expired", files[2])

@@ -88,7 +88,9 @@ func prevailing(group []row) []row {
 		}
 	}
 	return slices.DeleteFunc(group, func(r row) bool {
-		return (r.local && rank(r) < highest) || (r.lower && ended) || (superseded && !ended && !r.lower && r.links == "")
+		return (r.local && rank(r) < highest) ||
+			(r.lower && ended) ||
+			(superseded && !ended && !r.lower && r.links == "")
 	})
 }
 
@@ -109,7 +111,10 @@ func reach(r *row, h *history, s statuslog.State) (reaches bool, links string) {
 // adverseUnderOtherName reports whether a person has stated something against the licence under its other name only. s is the state under this name.
 func (h *history) adverseUnderOtherName(s statuslog.State) bool {
 	o := h.other
-	return o.Entry != nil && o.Status != statuslog.StatusValid && o.Status != statuslog.StatusSuperseded && !fromConnector(o.Entry) &&
+	return o.Entry != nil &&
+		o.Status != statuslog.StatusValid &&
+		o.Status != statuslog.StatusSuperseded &&
+		!fromConnector(o.Entry) &&
 		(s.Status == statuslog.StatusValid || fromConnector(h.statedBy(s.Entry)))
 }
 
@@ -149,7 +154,13 @@ func (v *view) endedByPerson(r *row, last *statuslog.Entry) bool {
 
 // supplement returns the event that a valid row needs besides its status, or nil: the affirmation of a file, the end of a licence, or the
 // event that pins the subject of a licence with a file. e and problem are the decision on the row, and the result has its final problem.
-func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem, now trust.Time) (*statuslog.Event, Problem) {
+func (v *view) supplement(
+	r *row,
+	h history,
+	e *statuslog.Event,
+	problem Problem,
+	now trust.Time,
+) (*statuslog.Event, Problem) {
 	switch {
 	case r.key.kind() != statuslog.KindCredential:
 		affirmation, other := v.affirmation(r, now)
@@ -168,16 +179,21 @@ func (v *view) supplement(r *row, h history, e *statuslog.Event, problem Problem
 		switch last := h.statedBy(s.LastEnd); {
 		case v.endedByPerson(r, last):
 			return nil, cmp.Or(problem, overruled(r, s, now))
-		case r.missing && last != nil && !fromConnector(last) && last.Recorded > r.expires: // the row may have been deleted before this renewal
+		case r.missing && last != nil && !fromConnector(last) && last.Recorded > r.expires:
+			// the row may have been deleted before this renewal
 			return nil, problem
 		}
 		if !v.voidEndOfPerson(r, h) {
 			if end := endOf(r, h, s, voidEndToReplace(r, h, s, now), now); end != nil {
 				return end, problem
 			}
-		} else if end := endOf(r, h, s, nil, now); end != nil { // the end that counts can be replaced by an event too early to settle a void one
+		} else if end := endOf(r, h, s, nil, now); end != nil {
+			// the end that counts can be replaced by an event too early to settle a void one
 			end.Effective = h.lastEnd().Effective
-			if !s.Expires.IsZero() && !slices.ContainsFunc(h.voidEnds(), func(e *statuslog.Entry) bool { return e.Effective <= end.Effective }) {
+			if !s.Expires.IsZero() &&
+				!slices.ContainsFunc(h.voidEnds(), func(e *statuslog.Entry) bool {
+					return e.Effective <= end.Effective
+				}) {
 				return end, problem
 			}
 			problem = cmp.Or(problem, InDoubt)
@@ -272,7 +288,12 @@ func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trus
 	last := h.lastEnd()
 	stated := cmp.Or(h.statedBy(s.LastEnd), last)
 	renewed := !stated.Expires.IsZero() && !fromConnector(stated) && r.expires > stated.Expires
-	e := &statuslog.Event{Kind: statuslog.KindCredential, Subject: h.subject, Status: statuslog.StatusValid, SourceCode: sourceCode(r.word)}
+	e := &statuslog.Event{
+		Kind:       statuslog.KindCredential,
+		Subject:    h.subject,
+		Status:     statuslog.StatusValid,
+		SourceCode: sourceCode(r.word),
+	}
 	if r.stated {
 		e.SourceCode = r.word
 	}
@@ -288,11 +309,15 @@ func endOf(r *row, h history, s statuslog.State, void *statuslog.Entry, now trus
 	e.Expires = max(end, e.Effective+1)
 	room := statuslog.MaxHistory - statuslog.HistoryLength(h.entries)
 	switch {
-	case void == nil && ((!due(r.expires, now) && !due(s.Expires, now) && !renewed) || e.Expires == s.Expires), ended(r.expires, now) && ended(s.Expires, now):
+	case void == nil && ((!due(r.expires, now) && !due(s.Expires, now) && !renewed) || e.Expires == s.Expires),
+		ended(r.expires, now) && ended(s.Expires, now):
 		return nil
-	case r.stated && (!ended(r.expires, now) || slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool { return !l.Void && l.Expires == end })):
+	case r.stated &&
+		(!ended(r.expires, now) ||
+			slices.ContainsFunc(h.entries, func(l statuslog.Entry) bool { return !l.Void && l.Expires == end })):
 		return nil // a list of changes may be sent again after a renewal
-	case r.expires.IsZero() && (r.flaw >= BadTime || !fromConnector(stated)): // the row does not say that there is no end
+	case r.expires.IsZero() && (r.flaw >= BadTime || !fromConnector(stated)):
+		// the row does not say that there is no end
 		return nil
 	case room < 1, room == 1 && !due(r.expires, now): // the last place is kept for an event against the licence
 		return nil

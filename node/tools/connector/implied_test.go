@@ -54,13 +54,18 @@ func (o *office) wantNamed(pairs ...string) {
 func (o *office) folded(kind statuslog.Kind, subject trust.Subject) statuslog.State {
 	var entries []statuslog.Entry
 	for _, b := range must(o.node.OwnBatches(o.Context(), o.Token, "")).Batches {
-		entries = append(entries, slices.DeleteFunc(must(b.Entries()), func(e statuslog.Entry) bool { return e.Kind != kind || (!subject.IsZero() && e.Subject != subject) })...)
+		entries = append(entries, slices.DeleteFunc(must(b.Entries()), func(e statuslog.Entry) bool {
+			return e.Kind != kind || (!subject.IsZero() && e.Subject != subject)
+		})...)
 	}
 	return statuslog.Fold(entries, trust.TimeOf(time.Now())+1)
 }
 
 func (o *office) subject(name string) trust.Subject {
-	return must(o.node.LookupStatus(o.Context(), o.Token, api.StatusRequest{Province: province, Identifier: name})).Subject
+	return must(o.node.LookupStatus(o.Context(), o.Token, api.StatusRequest{
+		Province:   province,
+		Identifier: name,
+	})).Subject
 }
 
 func TestImpliedRows(t *testing.T) {
@@ -82,8 +87,15 @@ func TestImpliedRows(t *testing.T) {
 
 func lowerVersions(o *office) {
 	rows := []string{
-		"identifier,status,effective", o.version(0, 2) + ",revoked,", o.version(1, 1) + ",valid,", o.version(1, 2) + ",valid,",
-		o.version(2, 1) + ",cancelled,", o.version(2, 2) + ",valid,", o.version(3, 1) + ",valid,", o.version(3, 2) + ",valid,2999-01-01", o.version(4, 2) + ",not-active,",
+		"identifier,status,effective",
+		o.version(0, 2) + ",revoked,",
+		o.version(1, 1) + ",valid,",
+		o.version(1, 2) + ",valid,",
+		o.version(2, 1) + ",cancelled,",
+		o.version(2, 2) + ",valid,",
+		o.version(3, 1) + ",valid,",
+		o.version(3, 2) + ",valid,2999-01-01",
+		o.version(4, 2) + ",not-active,",
 	}
 	for n := 10; n < 40; n++ { // more than the limit
 		rows = append(rows, o.version(n, 3)+",valid,")
@@ -141,7 +153,10 @@ func localNumbers(o *office) {
 	o.wantNamed(o.local(0), "revoked", o.local(3), "-", o.local(4), "-")
 
 	say := func(name, status string) {
-		must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{{Identifier: name, Status: status}}}))
+		must(o.node.PushEvents(o.Context(), o.Token, api.Events{
+			Authority: o.Code,
+			Events:    []api.Event{{Identifier: name, Status: status}},
+		}))
 	}
 	say(o.id(1), "suspended")
 	say(o.local(2), "suspended")
@@ -244,7 +259,10 @@ func linkedFiles(o *office) {
 	must(0, os.WriteFile(second, numbered.Data, 0o600))
 	o.load(3, "identifier,localNumber,file,status", o.id(1)+",,"+path+",valid", o.id(2)+",N2,"+second+",valid")
 	o.wantVerdict("valid", numbered)
-	must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{{Identifier: o.local(2), Status: "revoked"}}}))
+	must(o.node.PushEvents(o.Context(), o.Token, api.Events{
+		Authority: o.Code,
+		Events:    []api.Event{{Identifier: o.local(2), Status: "revoked"}},
+	}))
 	o.wantVerdict("credential-revoked", numbered)
 }
 
@@ -252,7 +270,10 @@ func impliedChanges(o *office) {
 	o.cfg.Source = source.File{
 		Written: time.Now(),
 		Content: strings.NewReader(strings.Join([]string{
-			"identifier,localNumber,status,expires", o.id(0) + ",N0,valid,", o.version(0, 2) + ",N0,suspended,", o.id(1) + ",,valid,2020-01-01",
+			"identifier,localNumber,status,expires",
+			o.id(0) + ",N0,valid,",
+			o.version(0, 2) + ",N0,suspended,",
+			o.id(1) + ",,valid,2020-01-01",
 		}, "\n")),
 	}
 	for _, want := range []int{4, 0} {
@@ -266,7 +287,10 @@ func impliedChanges(o *office) {
 	o.wantNamed(o.id(0), "superseded", o.local(0), "suspended")
 
 	apply := func(line string) {
-		o.cfg.Source = source.File{Written: time.Now(), Content: strings.NewReader("identifier,localNumber,status,corrects\n" + line)}
+		o.cfg.Source = source.File{
+			Written: time.Now(),
+			Content: strings.NewReader("identifier,localNumber,status,corrects\n" + line),
+		}
 		c, done := o.open()
 		defer done()
 		must(c.Apply(o.Context()))

@@ -104,8 +104,15 @@ func (c *Connector) publish(hold *Hold) error {
 		return err
 	}
 	if hold.Unnamed > 0 {
-		c.cfg.Log.Warn("rows that are not valid name no licence of this authority; no issuer heartbeat is sent until a person mends or confirms them",
-			"code", hold.Code, "rows", hold.Unnamed, "file", c.ReportPath())
+		c.cfg.Log.Warn(
+			"rows that are not valid name no licence of this authority; no issuer heartbeat is sent until a person mends or confirms them",
+			"code",
+			hold.Code,
+			"rows",
+			hold.Unnamed,
+			"file",
+			c.ReportPath(),
+		)
 	} else {
 		c.cfg.Log.Warn("a mass change is held until a person confirms it", "code", hold.Code, "rows", hold.Rows,
 			"adverse", hold.Adverse, "lifted", hold.Lifted, "missing", hold.Missing, "flawed", hold.Flawed)

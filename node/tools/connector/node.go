@@ -40,7 +40,9 @@ func ask[T any](ctx context.Context, c *Connector, send func() (T, error)) (T, e
 	for start, first := time.Now(), true; ; first = false {
 		out, err := send()
 		p, refused := errors.AsType[*client.ProblemError](err)
-		if !refused || (p.Status != http.StatusTooManyRequests && p.Status != http.StatusServiceUnavailable) || time.Since(start) > retryTimeout {
+		if !refused ||
+			(p.Status != http.StatusTooManyRequests && p.Status != http.StatusServiceUnavailable) ||
+			time.Since(start) > retryTimeout {
 			return out, err
 		}
 		if first {
@@ -60,7 +62,9 @@ func hasCode[C ~string](err error, code C) bool {
 // catchUp brings the copy of the authority's events up to date. It reports whether that changed it.
 func (c *Connector) catchUp(ctx context.Context) (news bool, _ error) {
 	for {
-		page, err := ask(ctx, c, func() (api.OwnBatches, error) { return c.cfg.Node.OwnBatches(ctx, c.cfg.Token, c.store.Cursor) })
+		page, err := ask(ctx, c, func() (api.OwnBatches, error) {
+			return c.cfg.Node.OwnBatches(ctx, c.cfg.Token, c.store.Cursor)
+		})
 		if err != nil {
 			return news, fmt.Errorf("reading the authority's batches: %w", err)
 		}
@@ -99,7 +103,8 @@ func (c *Connector) storePage(page *api.OwnBatches) error {
 		if err != nil {
 			return err
 		}
-		slices.SortFunc(entries, func(a, b statuslog.Entry) int { return bytes.Compare(a.Subject[:], b.Subject[:]) }) // Pebble is faster so
+		// Pebble is faster so
+		slices.SortFunc(entries, func(a, b statuslog.Entry) int { return bytes.Compare(a.Subject[:], b.Subject[:]) })
 		for j := range entries {
 			if err := w.putEntry(&entries[j]); err != nil {
 				return err
@@ -180,9 +185,14 @@ func (a *authority) checkInterval() error {
 	if a.Interval != 0 {
 		return nil
 	}
-	i := slices.IndexFunc(a.anchors, func(e list.Anchor) bool { return e.Authority == a.Authority }) // checkAuthority has found one
-	return fmt.Errorf("the trust list has no heartbeat interval for the authority %s, so its licences would stay valid if the connector stopped; "+
-		"the province's operator must run `hutong province anchor change %s --interval 15m`, and then `hutong province publish`", a.Authority, a.anchors[i].ID)
+	// checkAuthority has found one
+	i := slices.IndexFunc(a.anchors, func(e list.Anchor) bool { return e.Authority == a.Authority })
+	return fmt.Errorf(
+		"the trust list has no heartbeat interval for the authority %s, so its licences would stay valid if the connector stopped; "+
+			"the province's operator must run `hutong province anchor change %s --interval 15m`, and then `hutong province publish`",
+		a.Authority,
+		a.anchors[i].ID,
+	)
 }
 
 // heartbeat states that the log has all that the source had at asOf. The caller must have held nothing back.

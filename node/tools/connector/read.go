@@ -38,7 +38,15 @@ type reading struct {
 // read reads the source. It may run beside a pass. The caller must close the rows.
 func (c *Connector) read(ctx context.Context, a *authority, since time.Time, table bool) (_ *reading, err error) {
 	out := &reading{rows: &sorter{dir: c.dir}, authority: a, unmapped: map[string]bool{}}
-	p := parser{authority: a, words: c.cfg.Words, zone: c.cfg.Zone, now: time.Now(), store: c.store, codes: map[string]bool{}, unmapped: out.unmapped}
+	p := parser{
+		authority: a,
+		words:     c.cfg.Words,
+		zone:      c.cfg.Zone,
+		now:       time.Now(),
+		store:     c.store,
+		codes:     map[string]bool{},
+		unmapped:  out.unmapped,
+	}
 	shown := p.now
 	files := prefetcher{
 		parser: &p,
@@ -53,7 +61,8 @@ func (c *Connector) read(ctx context.Context, a *authority, since time.Time, tab
 			out.count++
 			return p.each(in, file, func(r row) error {
 				switch {
-				case table && (r.links != "" || (r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != "")):
+				case table &&
+					(r.links != "" || (r.key.kind() > statuslog.KindCredential && in.Fields[source.Kind] != "")):
 					return errOnlyChanges
 				case !table && in.Fields[source.SourceCode] == "" && !r.local:
 					r.word = ""
@@ -92,7 +101,8 @@ const maxUnmapped = 20
 
 func unmappedError(words map[string]bool) error {
 	if len(words) > maxUnmapped {
-		return fmt.Errorf("%w: more than %d different ones; check that the column has the status", ErrUnmapped, maxUnmapped)
+		return fmt.Errorf("%w: more than %d different ones; check that the column has the status",
+			ErrUnmapped, maxUnmapped)
 	}
 	var quoted []string
 	for _, word := range slices.Sorted(maps.Keys(words)) {
@@ -104,9 +114,11 @@ func unmappedError(words map[string]bool) error {
 // A prefetcher reads the sealed files of the next rows on all cores, and passes the rows on in their order. Hashing a file takes
 // milliseconds, and the rest of a row microseconds.
 type prefetcher struct {
-	parser  *parser
-	next    func(*source.Row, *namedFile) error // the file is nil if the row names none
-	depth   int                                 // the most rows that wait; above the number of cores, so that a slow file leaves none idle
+	parser *parser
+	// the file is nil if the row names none
+	next func(*source.Row, *namedFile) error
+	// the most rows that wait; above the number of cores, so that a slow file leaves none idle
+	depth   int
 	waiting []*prefetch
 }
 

@@ -51,11 +51,29 @@ const (
 )
 
 var problemNames = [...]string{
-	0: "-", BadReason: "bad-reason", BadTime: "bad-time", OddIdentifier: "odd-identifier", Unaffirmed: "unaffirmed", BadFile: "bad-file",
-	LowerStay: "lower-versions", Future: "future", UnknownStatus: "unknown-status",
-	Malformed: "malformed", Twice: "twice", OtherAuthority: "other-authority", NoLicence: "no-licence", Missing: "missing", Final: "final",
-	InDoubt: "in-doubt", Older: "older", ByPerson: "by-person", NotYet: "not-yet", HistoryFull: "history-full",
-	Unconfirmed: "unconfirmed", Unapproved: "unapproved", Rejected: "rejected",
+	0:              "-",
+	BadReason:      "bad-reason",
+	BadTime:        "bad-time",
+	OddIdentifier:  "odd-identifier",
+	Unaffirmed:     "unaffirmed",
+	BadFile:        "bad-file",
+	LowerStay:      "lower-versions",
+	Future:         "future",
+	UnknownStatus:  "unknown-status",
+	Malformed:      "malformed",
+	Twice:          "twice",
+	OtherAuthority: "other-authority",
+	NoLicence:      "no-licence",
+	Missing:        "missing",
+	Final:          "final",
+	InDoubt:        "in-doubt",
+	Older:          "older",
+	ByPerson:       "by-person",
+	NotYet:         "not-yet",
+	HistoryFull:    "history-full",
+	Unconfirmed:    "unconfirmed",
+	Unapproved:     "unapproved",
+	Rejected:       "rejected",
 }
 
 // String returns the code in the report.
@@ -123,6 +141,7 @@ func (c *Connector) noteDropped(lines [][]string) error {
 	if err != nil {
 		return err
 	}
-	c.cfg.Log.Warn("held adverse statuses have left the table and are not sent; if it was restored, state them again", "rows", len(lines), "file", path)
+	c.cfg.Log.Warn("held adverse statuses have left the table and are not sent; if it was restored, state them again",
+		"rows", len(lines), "file", path)
 	return errors.Join(csv.NewWriter(f).WriteAll(lines), f.Sync(), f.Close())
 }

@@ -37,31 +37,44 @@ func (k key) subject() trust.Subject { return trust.Subject(k[:32]) }
 
 // A row is what the source says about one licence. The fields after flaw are those of a table's copy: see row.after.
 type row struct {
-	key                key
-	subjects           []trust.Subject // under each of several subject keys, the one for a first event first; nil: only that of key
-	name               string          // for the report
-	status             statuslog.Status
-	effective, expires trust.Time // may be zero
-	reason, word       string     // word is the source's own code
-	links              string     // predecessor, successor and corrects, separated by spaces; empty: none
-	at                 int64      // when the row got this status, in Unix microseconds
-	undated            bool       // the source does not say when, so at is the time of a read
-	spelling           int64      // the sum of source.Row.Spelling over the licence's rows; 0: unknown. For the kind 0, their number
-	bySubject          bool
-	affirms            bool            // it is about the range that reaches the end of a file
-	byDigest           bool            // and the source gave only that range's digest
-	stated             bool            // it is from a list of changes
-	version            int             // of the 证照标识 in the source's row; 0: none
-	lower, local       bool            // a row about another name implies it: it is a lower version, or the local name
-	pins               bool            // a file is linked to it
-	other              []trust.Subject // like subjects: of the licence's other name, or of a file's licence; nil: none
-	flaw               Problem
+	key key
+	// under each of several subject keys, the one for a first event first; nil: only that of key
+	subjects []trust.Subject
+	// for the report
+	name   string
+	status statuslog.Status
+	// may be zero
+	effective, expires trust.Time
+	// word is the source's own code
+	reason, word string
+	// predecessor, successor and corrects, separated by spaces; empty: none
+	links string
+	// when the row got this status, in Unix microseconds
+	at int64
+	// the source does not say when, so at is the time of a read
+	undated bool
+	// the sum of source.Row.Spelling over the licence's rows; 0: unknown. For the kind 0, their number
+	spelling     int64
+	bySubject    bool
+	affirms      bool            // it is about the range that reaches the end of a file
+	byDigest     bool            // and the source gave only that range's digest
+	stated       bool            // it is from a list of changes
+	version      int             // of the 证照标识 in the source's row; 0: none
+	lower, local bool            // a row about another name implies it: it is a lower version, or the local name
+	pins         bool            // a file is linked to it
+	other        []trust.Subject // like subjects: of the licence's other name, or of a file's licence; nil: none
+	flaw         Problem
 
-	missing      bool   // the table has lost the row; the other fields are the last that it had
-	before       int64  // the latest time of change under an earlier status, or under this one if it is adverse; only a later row lifts anything
-	batch        uint64 // the authority's last batch when the table and the log last agreed on an adverse status
-	afterAdverse bool   // the status that was settled before this one was against the licence
-	since        uint64 // the pass that first saw this status
+	// the table has lost the row; the other fields are the last that it had
+	missing bool
+	// the latest time of change under an earlier status, or under this one if it is adverse; only a later row lifts anything
+	before int64
+	// the authority's last batch when the table and the log last agreed on an adverse status
+	batch uint64
+	// the status that was settled before this one was against the licence
+	afterAdverse bool
+	// the pass that first saw this status
+	since uint64
 }
 
 // unknownTime is the time of a row whose time of change is empty or wrong. Such a row lifts nothing.
@@ -116,7 +129,8 @@ func (p *parser) parse(in *source.Row, name func(*source.Row, *row) error) (r ro
 	if links := f[source.Predecessor:]; links[0] != "" || links[1] != "" || links[2] != "" {
 		r.links = strings.Join(links, " ")
 	}
-	if (r.reason != "" || f[source.SourceCode] != "") && !p.acceptable(row{key: someKey, status: statuslog.StatusOther, reason: r.reason, word: f[source.SourceCode]}) {
+	if (r.reason != "" || f[source.SourceCode] != "") &&
+		!p.acceptable(row{key: someKey, status: statuslog.StatusOther, reason: r.reason, word: f[source.SourceCode]}) {
 		r.reason = ""
 		r.word = ""
 		r.flaw = max(r.flaw, BadReason)
@@ -143,7 +157,13 @@ var someKey = keyOf(statuslog.KindCredential, trust.Subject{1})
 // acceptable reports whether a node would accept the event of r.
 func (p *parser) acceptable(r row) bool {
 	e, err := r.event(r.key.subject(), trust.TimeOf(p.now))
-	b := statuslog.Batch{Province: p.province, Authority: p.Authority, Number: 1, Time: e.Effective, Events: []statuslog.Event{e}}
+	b := statuslog.Batch{
+		Province:  p.province,
+		Authority: p.Authority,
+		Number:    1,
+		Time:      e.Effective,
+		Events:    []statuslog.Event{e},
+	}
 	return err == nil && b.Check() == nil
 }
 
@@ -279,7 +299,8 @@ func (p *parser) times(in *source.Row, r *row) {
 		var readable bool
 		if r.expires, readable = fields.End(text, p.zone); !readable {
 			r.flaw = max(r.flaw, BadTime)
-		} else if r.bySubject && r.key.kind() == statuslog.KindCredential && text == statuslog.NoEnd.String() { // as `hutong issuer show --disown` writes it
+		} else if r.bySubject && r.key.kind() == statuslog.KindCredential && text == statuslog.NoEnd.String() {
+			// as `hutong issuer show --disown` writes it
 			r.expires = statuslog.NoEnd
 		}
 	}
@@ -299,7 +320,14 @@ func (p *parser) times(in *source.Row, r *row) {
 
 // event returns the row as an event. It fails if the links are malformed.
 func (r *row) event(subject trust.Subject, effective trust.Time) (e statuslog.Event, err error) {
-	e = statuslog.Event{Kind: r.key.kind(), Subject: subject, Status: r.status, Reason: r.reason, SourceCode: r.word, Effective: effective}
+	e = statuslog.Event{
+		Kind:       r.key.kind(),
+		Subject:    subject,
+		Status:     r.status,
+		Reason:     r.reason,
+		SourceCode: r.word,
+		Effective:  effective,
+	}
 	if r.expires > effective && e.Kind != statuslog.KindFile { // a file's end is in its affirmation
 		e.Expires = r.expires
 	}

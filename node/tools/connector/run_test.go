@@ -36,7 +36,8 @@ func TestRuns(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { test(w.fileOffice(t)) })
 	}
-	t.Run("restored cluster", func(t *testing.T) { restoredCluster(w.fileOffice(t)) }) // last, because it changes the node
+	// last, because it changes the node
+	t.Run("restored cluster", func(t *testing.T) { restoredCluster(w.fileOffice(t)) })
 }
 
 // rows returns a table of 100 licences. They are valid, except for the first ones, which have the words.
@@ -55,7 +56,9 @@ func noInterval(o *office) {
 	c, done := o.open()
 	err := c.Run(o.Context())
 	done()
-	if err == nil || !strings.Contains(err.Error(), "`hutong province anchor change office-0 --interval 15m`") || len(o.events()) > 0 {
+	if err == nil ||
+		!strings.Contains(err.Error(), "`hutong province anchor change office-0 --interval 15m`") ||
+		len(o.events()) > 0 {
 		o.Errorf("Run() = %v, want the operator's command and nothing sent", err)
 	}
 	o.once(1, false) // a person sees its exit code
@@ -84,7 +87,10 @@ func afterHold(o *office) {
 	o.want("revoked revoked -")
 
 	findings := doctor.Examine(o.Context(), doctor.Options{Node: o.node.Base(), Now: trust.TimeOf(time.Now())}).Findings
-	if !o.profile().Overdue || !slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Check == "heartbeat" && strings.Contains(f.Symptom, o.Code) }) {
+	if !o.profile().Overdue ||
+		!slices.ContainsFunc(findings, func(f doctor.Finding) bool {
+			return f.Check == "heartbeat" && strings.Contains(f.Symptom, o.Code)
+		}) {
 		o.Errorf("the doctor finds %+v, want the overdue authority %s", findings, o.Code)
 	}
 	must(0, connector.Confirm(o.cfg.Dir, first.Code))
@@ -100,7 +106,10 @@ func dryRun(o *office) {
 		out := must(o.try())
 		o.cfg.DryRun = false
 		listed := strings.Count(string(must(os.ReadFile(filepath.Join(o.cfg.Dir, "dry-run.csv")))), ",-\n")
-		if fmt.Sprint(out.Statuses) != want || listed != out.Sent || (out.Hold != nil) != held || len(o.events()) != before {
+		if fmt.Sprint(out.Statuses) != want ||
+			listed != out.Sent ||
+			(out.Hold != nil) != held ||
+			len(o.events()) != before {
 			o.Errorf("a dry run = %+v with %d lines, want %s, held = %v and no event", out, listed, want, held)
 		}
 	}
@@ -168,7 +177,9 @@ func laterFailure(o *office) {
 	o.cfg.Compare = time.Nanosecond
 	o.export(o.rows("暂扣")...)
 	c := o.follow(errors.New("the server hangs"))
-	o.until(c, "a comparison has failed", func(connector.Outcome) bool { return strings.Contains(o.log.String(), "the server hangs") })
+	o.until(c, "a comparison has failed", func(connector.Outcome) bool {
+		return strings.Contains(o.log.String(), "the server hangs")
+	})
 	o.export(o.rows("正常", "吊销")...)
 	must(c.Pass(o.Context()))
 	must(0, c.Close())
@@ -201,7 +212,12 @@ func restoredCluster(o *office) {
 	must(c.Pass(ctx))
 
 	must(0, n.Stop())
-	must(node.Restore(must(config.Load(n.ConfigFile)), bytes.NewReader(backup.Bytes()), repair.RestoreOptions{Force: true, NoOtherProvince: true}, slog.New(slog.DiscardHandler)))
+	must(node.Restore(
+		must(config.Load(n.ConfigFile)),
+		bytes.NewReader(backup.Bytes()),
+		repair.RestoreOptions{Force: true, NoOtherProvince: true},
+		slog.New(slog.DiscardHandler),
+	))
 	must(0, n.Start())
 	must(0, nodetest.WaitReady(ctx, n))
 	o.want("-")

@@ -23,7 +23,9 @@ type Signer interface {
 }
 
 // errLogChanged is returned when the log is not the one that a pass decided on. The next pass decides again.
-var errLogChanged = errors.New("the authority's log changed while the connector was sending; another connector may be running")
+var errLogChanged = errors.New(
+	"the authority's log changed while the connector was sending; another connector may be running",
+)
 
 // An item is an event that waits in an outbox, with its row.
 type item struct {
@@ -36,10 +38,13 @@ type item struct {
 // An outbox sends the events of one pass in batches.
 type outbox struct {
 	*Connector
-	view   *view
-	number uint64                     // of the authority's last batch
-	done   func(*item, Problem) error // called for each item: with 0 once it is in the log, or else with what holds it back
-	report reporter                   // set by writeReport
+	view *view
+	// of the authority's last batch
+	number uint64
+	// called for each item: with 0 once it is in the log, or else with what holds it back
+	done func(*item, Problem) error
+	// set by writeReport
+	report reporter
 
 	stages map[trust.Digest]state.ProposalStatus // of the authority's proposals; nil if it needs none
 	queues [2]queue                              // of events to append, and of events to propose
@@ -64,7 +69,8 @@ func (c *Connector) newOutbox(ctx context.Context) (*outbox, error) {
 	}
 	o.stages = map[trust.Digest]state.ProposalStatus{}
 	for _, p := range all {
-		if o.stages[p.ID] = state.ProposalStatus(p.Stage); isOpen(o.stages[p.ID]) && !c.noted[p.ID] { // from before a crash, or from a person
+		// from before a crash, or from a person
+		if o.stages[p.ID] = state.ProposalStatus(p.Stage); isOpen(o.stages[p.ID]) && !c.noted[p.ID] {
 			p, err = ask(ctx, c, func() (api.Proposal, error) { return c.cfg.Node.Proposal(ctx, c.cfg.Token, p.ID) })
 			if err == nil {
 				err = c.note(&p)
@@ -79,7 +85,8 @@ func (c *Connector) newOutbox(ctx context.Context) (*outbox, error) {
 			delete(c.noted, id)
 		}
 	}
-	if news, err := c.catchUp(ctx); err != nil || news { // a proposal that was just approved is neither open nor in the copy of the log
+	// a proposal that was just approved is neither open nor in the copy of the log
+	if news, err := c.catchUp(ctx); err != nil || news {
 		return nil, cmp.Or(err, errLogChanged)
 	}
 	return o, nil
@@ -121,7 +128,14 @@ func (o *outbox) proposed(it *item) (p Problem) {
 }
 
 // addRow adds the event of a row, which may be nil, and its supplement. If a crash loses only the latter, a comparison finds that.
-func (o *outbox) addRow(ctx context.Context, r *row, h history, e *statuslog.Event, problem Problem, now trust.Time) (err error) {
+func (o *outbox) addRow(
+	ctx context.Context,
+	r *row,
+	h history,
+	e *statuslog.Event,
+	problem Problem,
+	now trust.Time,
+) (err error) {
 	supplement, problem := o.view.supplement(r, h, e, problem, now)
 	switch {
 	case e != nil:
@@ -226,7 +240,9 @@ func (o *outbox) propose(ctx context.Context, events []statuslog.Event) error {
 		return nil
 	}
 	key := fmt.Sprint(sourceCodePrefix, "-", o.number) // the same events may be needed again after a later batch
-	p, err := ask(ctx, o.Connector, func() (api.Proposal, error) { return o.cfg.Node.Propose(ctx, o.cfg.Token, key, o.request(events)) })
+	p, err := ask(ctx, o.Connector, func() (api.Proposal, error) {
+		return o.cfg.Node.Propose(ctx, o.cfg.Token, key, o.request(events))
+	})
 	switch {
 	case hasCode(err, state.Conflict) || hasCode(err, trust.TooLarge):
 		return nil

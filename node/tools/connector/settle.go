@@ -117,7 +117,10 @@ func (c *Connector) limitChanges(ctx context.Context, v *view, now time.Time) (*
 	held := s.Emptied > s.Cleared
 	limits := c.limits(cmp.Or(s.Rows, rows))
 	if s.Rows == 0 { // the first load has years of changes, but few tables have mostly adverse rows or only bad ones
-		held = held || t.Adverse-t.implied > max(rows/2, limits.Adverse) || t.Lifted > limits.Lifted || t.Flawed > min(limits.Flawed, max(rows-1, 0))
+		held = held ||
+			t.Adverse-t.implied > max(rows/2, limits.Adverse) ||
+			t.Lifted > limits.Lifted ||
+			t.Flawed > min(limits.Flawed, max(rows-1, 0))
 	} else {
 		held = held || s.exceeds(t.Counts, limits, now) || (t.undated && (t.backwards || t.Missing > 0))
 		adverse := (Counts{Adverse: t.Adverse})
@@ -215,7 +218,12 @@ func (c *Connector) settle(ctx context.Context) (err error) {
 }
 
 // sendPending settles each pending row, or reports why it stays. It returns the number of changes that need a second officer.
-func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, report reporter) (waiting int, err error) {
+func (c *Connector) sendPending(
+	ctx context.Context,
+	o *outbox,
+	now trust.Time,
+	report reporter,
+) (waiting int, err error) {
 	s := c.store
 	v := o.view
 	w := c.store.change()
@@ -234,7 +242,8 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 			return nil
 		}
 		count++
-		if r.status != statuslog.StatusValid && (it.event.Status == r.status || new(v.history(r)).state().Status == r.status) {
+		if r.status != statuslog.StatusValid &&
+			(it.event.Status == r.status || new(v.history(r)).state().Status == r.status) {
 			r.batch = o.number
 		}
 		w.delete(tablePending, r.key)
@@ -245,7 +254,14 @@ func (c *Connector) sendPending(ctx context.Context, o *outbox, now trust.Time, 
 			w.set(tableSettled, r.key[:], encoded)
 		}
 		if it.problem != 0 {
-			line := row{key: r.key, name: r.name, status: r.status, flaw: it.problem, since: r.since, spelling: r.spelling}
+			line := row{
+				key:      r.key,
+				name:     r.name,
+				status:   r.status,
+				flaw:     it.problem,
+				since:    r.since,
+				spelling: r.spelling,
+			}
 			w.set(tableProblems, r.key[:], line.appendTo(nil))
 		} else if v.row(tableProblems, r.key) != nil {
 			w.delete(tableProblems, r.key)

@@ -65,7 +65,12 @@ func openStore(dir string) (*store, error) {
 	if err := os.MkdirAll(filepath.Join(dir, "db"), 0o700); err != nil {
 		return nil, err
 	}
-	options := &pebble.Options{Logger: quiet{pebble.DefaultLogger}, CacheSize: 24 << 20, MemTableSize: 8 << 20, FormatMajorVersion: pebbledb.Format}
+	options := &pebble.Options{
+		Logger:             quiet{pebble.DefaultLogger},
+		CacheSize:          24 << 20,
+		MemTableSize:       8 << 20,
+		FormatMajorVersion: pebbledb.Format,
+	}
 	db, err := pebble.Open(filepath.Join(dir, "db"), options)
 	if err != nil {
 		return nil, fmt.Errorf("opening %s, which only one connector may use at a time: %w", dir, err)
@@ -75,7 +80,8 @@ func openStore(dir string) (*store, error) {
 	for _, name := range left {
 		_ = os.RemoveAll(name)
 	}
-	for _, name := range []string{ReportFile, dryRunFile, heldFile} { // not confirmedFile, which another process may be writing
+	// not confirmedFile, which another process may be writing
+	for _, name := range []string{ReportFile, dryRunFile, heldFile} {
 		atomicfile.RemoveTemporary(filepath.Join(dir, name))
 	}
 	value, closer, err := db.Get([]byte{tableProgress})
@@ -157,7 +163,11 @@ func (c *change) putEntry(e *statuslog.Entry) error {
 		Corrects:    e.Corrects,
 		Licence:     e.Licence,
 	})
-	c.set(tableLog, binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(k[:], e.Ref.Position), e.Ref.Index), value)
+	c.set(
+		tableLog,
+		binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(k[:], e.Ref.Position), e.Ref.Index),
+		value,
+	)
 	return err
 }
 
@@ -189,7 +199,8 @@ func (v *view) fail(err error) {
 
 // open returns a new iterator over a table.
 func (v *view) open(table byte) *pebble.Iterator {
-	it, _ := v.snapshot.NewIter(&pebble.IterOptions{LowerBound: []byte{table}, UpperBound: []byte{table + 1}}) // fails only in a closed batch
+	// fails only in a closed batch
+	it, _ := v.snapshot.NewIter(&pebble.IterOptions{LowerBound: []byte{table}, UpperBound: []byte{table + 1}})
 	return it
 }
 
@@ -264,7 +275,10 @@ func (v *view) historyOf(kind statuslog.Kind, subjects ...trust.Subject) history
 				h.subject = subject
 			}
 			h.entries = append(h.entries, statuslog.Entry{
-				Ref:      statuslog.EventRef{Position: binary.BigEndian.Uint64(rest), Index: binary.BigEndian.Uint32(rest[8:])},
+				Ref: statuslog.EventRef{
+					Position: binary.BigEndian.Uint64(rest),
+					Index:    binary.BigEndian.Uint32(rest[8:]),
+				},
 				Recorded: s.Recorded,
 				Void:     s.Void,
 				Number:   s.Number,

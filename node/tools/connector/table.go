@@ -111,7 +111,8 @@ func (c *Connector) storeRows(ctx context.Context, in *reading, comparison bool)
 		pending := v.row(tablePending, r.key)
 		settled := v.row(tableSettled, r.key)
 		last := cmp.Or(pending, settled)
-		if !comparison && (!r.partial(last) || (c.failed && r.status == statuslog.StatusValid)) { // only a source that is whole may lift
+		// only a source that is whole may lift
+		if !comparison && (!r.partial(last) || (c.failed && r.status == statuslog.StatusValid)) {
 			continue
 		}
 		if c.store.drops(&r, pending, settled) {

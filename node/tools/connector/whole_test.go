@@ -22,7 +22,8 @@ func withheldRows(o *office) {
 	show := "SET GLOBAL sql_select_limit = DEFAULT"
 	cause := "3 of 100 rows"
 	if !o.mySQL() {
-		o.sql("CREATE ROLE r$T LOGIN PASSWORD '%s'; GRANT SELECT ON $T TO r$T; CREATE POLICY p ON $T USING (n < 3)", servers.DatabasePassword)
+		o.sql("CREATE ROLE r$T LOGIN PASSWORD '%s'; GRANT SELECT ON $T TO r$T; CREATE POLICY p ON $T USING (n < 3)",
+			servers.DatabasePassword)
 		o.database.Address = strings.Replace(o.db.Address, "hutong:", "r"+o.table+":", 1)
 		hide = "ALTER TABLE $T ENABLE ROW LEVEL SECURITY"
 		show = "ALTER TABLE $T DISABLE ROW LEVEL SECURITY"
@@ -50,7 +51,11 @@ func withheldRows(o *office) {
 // reloaded empties and refills a joined table in one transaction, while the connector reads.
 func reloaded(o *office) {
 	o.sql("CREATE TABLE s$T (n int); INSERT INTO s$T VALUES (0)")
-	o.database.Query = strings.ReplaceAll("SELECT id AS identifier, CASE WHEN s.n IS NULL THEN 'valid' ELSE 'suspended' END AS status FROM $T l LEFT JOIN s$T s ON s.n = l.n", "$T", o.table)
+	o.database.Query = strings.ReplaceAll(
+		"SELECT id AS identifier, CASE WHEN s.n IS NULL THEN 'valid' ELSE 'suspended' END AS status FROM $T l LEFT JOIN s$T s ON s.n = l.n",
+		"$T",
+		o.table,
+	)
 	o.once(1, false)
 	reload := must(o.db.DB.BeginTx(o.Context(), nil))
 	if o.mySQL() { // its TRUNCATE commits, and its readers do not wait
@@ -114,7 +119,8 @@ func serversZone(o *office) {
 	o.sql("ALTER TABLE $T ADD zoned %s; UPDATE $T SET zoned = NOW() - INTERVAL '1' HOUR, changed = NULL", zoned)
 	o.sql("UPDATE $T SET changed = NOW() - INTERVAL '3' HOUR WHERE n = 0")
 	o.database.Query = "SELECT id AS identifier, zoned AS changed, " +
-		"CASE WHEN NOW() BETWEEN changed AND changed + INTERVAL '4' HOUR THEN 'suspended' ELSE zt END AS status FROM " + o.table
+		"CASE WHEN NOW() BETWEEN changed AND changed + INTERVAL '4' HOUR THEN 'suspended' ELSE zt END AS status FROM " +
+		o.table
 	c, done := o.open()
 	defer done()
 	must(c.Pass(o.Context()))
@@ -134,12 +140,14 @@ func encoding(o *office) {
 	}
 	o.sql("CREATE DATABASE legacy ENCODING 'SQL_ASCII' TEMPLATE template0")
 	o.database.Address = strings.TrimSuffix(o.db.Address, "postgres") + "legacy"
-	from := " AS status, '" + o.id(0) + `' AS identifier, '9999-12-31 23:59:59+00'::timestamptz AS effective FROM (SELECT convert_from('\xb5f5cffa', 'SQL_ASCII') AS zt) t`
+	from := " AS status, '" + o.id(0) +
+		`' AS identifier, '9999-12-31 23:59:59+00'::timestamptz AS effective FROM (SELECT convert_from('\xb5f5cffa', 'SQL_ASCII') AS zt) t`
 	o.database.Query = "SELECT zt" + from
 	if _, err := o.try(); err == nil || !strings.Contains(err.Error(), "the encoding SQL_ASCII") {
 		o.Errorf("Pass() = %v, want an error that names the encoding", err)
 	}
-	o.database.Query = "SELECT convert_from(convert(convert_to(zt, 'SQL_ASCII'), 'GBK', 'UTF8'), 'UTF8')" + from // as on the page
+	// as on the page
+	o.database.Query = "SELECT convert_from(convert(convert_to(zt, 'SQL_ASCII'), 'GBK', 'UTF8'), 'UTF8')" + from
 	o.once(1, false)
 	o.want("revoked")
 	o.wantReport()
@@ -150,7 +158,9 @@ func signIn(o *office) {
 	if o.mySQL() {
 		o.sql("INSTALL SONAME 'auth_pam_v1'; CREATE USER foreigner@'127.0.0.1' IDENTIFIED VIA pam")
 	} else {
-		o.sql("COPY (SELECT WHERE false) TO PROGRAM 'sed -i \"1i host all foreigner 127.0.0.1/32 gss\" pg_hba.conf'; SELECT pg_reload_conf()")
+		o.sql(
+			"COPY (SELECT WHERE false) TO PROGRAM 'sed -i \"1i host all foreigner 127.0.0.1/32 gss\" pg_hba.conf'; SELECT pg_reload_conf()",
+		)
 	}
 	o.database.Address = strings.Replace(o.db.Address, "hutong:", "foreigner:", 1)
 	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)

@@ -45,9 +45,17 @@ type world struct {
 }
 
 func newWorld(t *testing.T, rate config.Rate, approvalAbove uint32) *world {
-	plan := nodetest.ClusterPlan{Province: province, SubjectKey: true, Configure: func(cfg *config.Config) { cfg.API.Rate = rate }}
+	plan := nodetest.ClusterPlan{
+		Province:   province,
+		SubjectKey: true,
+		Configure:  func(cfg *config.Config) { cfg.API.Rate = rate },
+	}
 	for i := range 32 {
-		plan.Authorities = append(plan.Authorities, trusttest.Grant{ID: fmt.Sprint("office-", i), Types: []string{licenceType}, Operated: true})
+		plan.Authorities = append(plan.Authorities, trusttest.Grant{
+			ID:       fmt.Sprint("office-", i),
+			Types:    []string{licenceType},
+			Operated: true,
+		})
 	}
 	f := must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{plan}}))
 	t.Cleanup(func() { must(0, f.Close()) })
@@ -85,8 +93,17 @@ const unknownTime = "'2024-01-01 08:00:00'"
 // office creates a table with the licences 0 to n-1, which are valid.
 func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 	i := w.taken.Add(1)
-	o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[i], db: db, table: fmt.Sprint("licences", tables.Add(1))}
-	o.database = source.Config{Address: db.Address, Query: "SELECT id AS 证照标识, zt AS status, changed FROM " + o.table + "; "}
+	o := &office{
+		T:         t,
+		world:     w,
+		Authority: w.Provinces[province].Authorities[i],
+		db:        db,
+		table:     fmt.Sprint("licences", tables.Add(1)),
+	}
+	o.database = source.Config{
+		Address: db.Address,
+		Query:   "SELECT id AS 证照标识, zt AS status, changed FROM " + o.table + "; ",
+	}
 	o.cfg = connector.Config{
 		Node:  w.node,
 		Token: o.Token,
@@ -113,7 +130,12 @@ func (w *world) office(t *testing.T, db *servers.Database, n int) *office {
 func (w *world) fileOffice(t *testing.T) *office {
 	o := &office{T: t, world: w, Authority: w.Provinces[province].Authorities[w.taken.Add(1)], table: t.Name()}
 	o.database.Address = "postgres://localhost/unused"
-	o.cfg = connector.Config{Node: w.node, Token: o.Token, Dir: t.TempDir(), Log: slog.New(slog.NewTextHandler(&o.log, nil))}
+	o.cfg = connector.Config{
+		Node:  w.node,
+		Token: o.Token,
+		Dir:   t.TempDir(),
+		Log:   slog.New(slog.NewTextHandler(&o.log, nil)),
+	}
 	return o
 }
 
@@ -224,14 +246,18 @@ func (o *office) wantReport(problems ...string) {
 }
 
 func (o *office) profile() api.AuthorityProfile {
-	return must(client.WhileBusy(o.Context(), func() (api.AuthorityProfile, error) { return o.node.Profile(o.Context(), o.Token) }))
+	return must(client.WhileBusy(o.Context(), func() (api.AuthorityProfile, error) {
+		return o.node.Profile(o.Context(), o.Token)
+	}))
 }
 
 // events returns the number of the authority's events about each subject.
 func (o *office) events() map[trust.Subject]int {
 	all := map[trust.Subject]int{}
 	for page := (api.OwnBatches{More: true}); page.More; {
-		page = must(client.WhileBusy(o.Context(), func() (api.OwnBatches, error) { return o.node.OwnBatches(o.Context(), o.Token, page.Next) }))
+		page = must(client.WhileBusy(o.Context(), func() (api.OwnBatches, error) {
+			return o.node.OwnBatches(o.Context(), o.Token, page.Next)
+		}))
 		for _, b := range page.Batches {
 			for _, e := range must(b.Entries()) {
 				all[e.Subject]++
@@ -243,7 +269,10 @@ func (o *office) events() map[trust.Subject]int {
 
 // state is an officer's statement in the console.
 func (o *office) state(n int, status string) {
-	must(o.node.PushEvents(o.Context(), o.Token, api.Events{Authority: o.Code, Events: []api.Event{{Identifier: o.id(n), Status: status}}}))
+	must(o.node.PushEvents(o.Context(), o.Token, api.Events{
+		Authority: o.Code,
+		Events:    []api.Event{{Identifier: o.id(n), Status: status}},
+	}))
 }
 
 func (o *office) secondOfficer() string {

@@ -64,8 +64,10 @@ func killed(o *office, program string) {
 	}))
 	defer proxy.Close()
 	run := func(kill func(*os.Process)) ([]byte, error) {
-		cmd := exec.Command(program, "issuer", "sync", "--once", "--node", proxy.URL, "--state", o.cfg.Dir, "--query", o.database.Query,
-			"--limit", "100000")
+		cmd := exec.Command(
+			program, "issuer", "sync", "--once", "--node", proxy.URL, "--state", o.cfg.Dir,
+			"--query", o.database.Query, "--limit", "100000",
+		)
 		var output strings.Builder
 		cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+o.Token, "HUTONG_DATABASE="+o.db.Address)
 		cmd.Stdout = &output

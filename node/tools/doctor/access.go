@@ -21,9 +21,17 @@ func (r *Report) access(cfg *config.Config, all []access.Principal) {
 			refused++
 		}
 	}
-	remedy := advice{operator, "Find them with `hutong province access list`. Enrol new certificates, then remove the old entries."}
+	remedy := advice{
+		operator,
+		"Find them with `hutong province access list`. Enrol new certificates, then remove the old entries.",
+	}
 	if expiring > 0 {
-		r.add(Warning, "login", fmt.Sprintf("%d log-in certificates have expired or expire within 30 days", expiring), remedy)
+		r.add(
+			Warning,
+			"login",
+			fmt.Sprintf("%d log-in certificates have expired or expire within 30 days", expiring),
+			remedy,
+		)
 	}
 	if refused > 0 {
 		r.add(Warning, "login", fmt.Sprintf("api.machineTokensOnly refuses %d tokens", refused), remedy)
@@ -36,16 +44,28 @@ func (r *Report) settings(node string, s *api.SettingsState, mirror bool) {
 		return
 	}
 	for _, text := range s.Differing() {
-		r.add(Problem, "settings", text, advice{operator, "Removed tokens may still work there. Read its log, check its link to the nodes, " +
-			"and run `hutong province publish`. After a change of the settings key, install its new bundle."})
+		r.add(
+			Problem,
+			"settings",
+			text,
+			advice{operator, "Removed tokens may still work there. Read its log, check its link to the nodes, " +
+				"and run `hutong province publish`. After a change of the settings key, install its new bundle."},
+		)
 	}
 	if !s.Replicated && !mirror && s.InForce.Number > 0 {
-		r.add(Problem, "settings", fmt.Sprintf("province settings %d are in force at this node, but are not replicated", s.InForce.Number),
-			advice{operator, "Start a majority of the nodes. If this stays, run `hutong province publish`."})
+		r.add(
+			Problem,
+			"settings",
+			fmt.Sprintf("province settings %d are in force at this node, but are not replicated", s.InForce.Number),
+			advice{operator, "Start a majority of the nodes. If this stays, run `hutong province publish`."},
+		)
 	}
 	if !s.Restored.IsZero() {
 		r.add(Problem, "access", api.RestoredAccess(s.Restored),
-			advice{operator, "Check `hutong province access list`, remove what must not work, and run `hutong province publish`."})
+			advice{
+				operator,
+				"Check `hutong province access list`, remove what must not work, and run `hutong province publish`.",
+			})
 	}
 	for _, text := range s.Waiting(node) {
 		r.add(Problem, "restart", text, advice{operator, "Run `systemctl restart hutong` there, one node at a time."})

@@ -25,7 +25,11 @@ func TestSettingsFindings(t *testing.T) {
 		"a peer must restart": {func(s *api.SettingsState) { s.Peers[0].Has.Restart = []string{"stores"} }, "restart"},
 	} {
 		stamp := api.SettingsStamp{Number: 1, Digest: trust.Digest{1}}
-		s := &api.SettingsState{InForce: stamp, Replicated: true, Peers: []api.SettingsPeer{{Name: "node-2", LastContact: 1, Has: stamp}}}
+		s := &api.SettingsState{
+			InForce:    stamp,
+			Replicated: true,
+			Peers:      []api.SettingsPeer{{Name: "node-2", LastContact: 1, Has: stamp}},
+		}
 		test.change(s)
 		var r Report
 		r.state(&api.NodeState{Node: "node-1", Settings: s}, 1)

@@ -123,7 +123,9 @@ func ExamineAll(ctx context.Context, nodes []Options) *Report {
 			all.RecordDays = min(cmp.Or(all.RecordDays, r.RecordDays), r.RecordDays)
 		}
 		for _, f := range r.Findings {
-			at := slices.IndexFunc(all.Findings, func(g Finding) bool { return g.Level == f.Level && g.Check == f.Check && g.Symptom == f.Symptom })
+			at := slices.IndexFunc(all.Findings, func(g Finding) bool {
+				return g.Level == f.Level && g.Check == f.Check && g.Symptom == f.Symptom
+			})
 			if at < 0 {
 				at = len(all.Findings)
 				all.Findings = append(all.Findings, f)

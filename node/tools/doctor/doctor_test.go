@@ -37,56 +37,92 @@ func TestFindings(t *testing.T) {
 	own := func(status string) func(*Report) {
 		cutOff := state{Province: "330000", Status: "admitted", Oldest: "head", Sequence: 1}
 		return func(r *Report) {
-			r.state(&api.NodeState{Province: "440000", Provinces: []state{cutOff, {Province: "440000", Status: status, Local: true}}}, now)
+			r.state(&api.NodeState{
+				Province:  "440000",
+				Provinces: []state{cutOff, {Province: "440000", Status: status, Local: true}},
+			}, now)
 		}
 	}
 	metrics := func(text string) func(*Report) { return func(r *Report) { r.metrics(text, now) } }
 	checks := func(text string) func(*Report) { return func(r *Report) { r.notReady(text) } }
 	crl := func(health api.CRLHealth, fault string) func(*Report) {
 		return func(r *Report) {
-			r.crls(api.CRLs{Partitions: []api.CRLPartition{{Health: health, Anchors: []string{"police"}, Addresses: []api.CRLAddress{{Error: fault}}}}})
+			r.crls(api.CRLs{
+				Partitions: []api.CRLPartition{{
+					Health:    health,
+					Anchors:   []string{"police"},
+					Addresses: []api.CRLAddress{{Error: fault}},
+				}},
+			})
 		}
 	}
 	for name, c := range map[string]struct {
 		examine func(*Report)
 		want    string
 	}{
-		"fresh":               {province(state{Freshness: "fresh"}), ""},
-		"silent neighbour":    {province(state{Oldest: "head", Sequence: 1}), "problem freshness the operator of province 440000"},
-		"new neighbour":       {province(state{Oldest: "head"}), "warning freshness the operator of province 440000"},
-		"own head":            {province(state{Oldest: "head", Local: true}), "problem freshness " + operator},
-		"own list":            {province(state{Oldest: "trust list", Local: true}), "problem freshness " + listSigners},
-		"fork":                {province(state{Oldest: "contested national list", Sequence: 1}), "problem freshness " + coordinator},
-		"equivocation":        {province(state{Evidence: "two heads"}), "problem equivocation " + coordinator},
-		"diverged":            {province(state{Diverged: true}), "problem diverged " + coordinator},
-		"suspended":           {province(state{Status: "suspended", Local: true}), "problem suspended " + coordinator},
-		"own suspended":       {own("suspended"), "problem suspended " + coordinator},
-		"own withdrawn":       {own("withdrawn"), "problem withdrawn " + operator},
-		"other withdrawn":     {province(state{Status: "withdrawn", Evidence: "two heads", Oldest: "head"}), ""},
-		"other suspended":     {province(state{Status: "suspended"}), ""},
-		"rejected anchor":     {province(state{Freshness: "fresh", Local: true, Refused: make([]api.RefusedAnchor, 1)}), "problem anchor " + listSigners},
-		"overdue authorities": {province(state{Freshness: "fresh", Local: true, Overdue: make([]api.OverdueAuthority, 200)}), "problem heartbeat " + authority},
-		"not due":             {deadline("trust-list", 30, false), ""},
-		"due":                 {deadline("trust-list", 10, true), "warning trust-list " + listSigners},
-		"nearly expired":      {deadline("national-list", 2, true), "problem national-list " + coordinator},
-		"fresh CRL":           {crl(api.CRLFresh, ""), ""},
-		"failing CRL":         {crl(api.CRLFailing, "refused"), "warning crl " + operator},
-		"unread delta CRL":    {crl(api.CRLPartial, ""), "problem crl " + operator},
-		"overdue CRL":         {crl(api.CRLStale, ""), "problem crl " + operator},
-		"CRL never fetched":   {crl(api.CRLNotLoaded, "refused"), "problem crl " + operator},
-		"unneeded CRL":        {crl(api.CRLUnneeded, "refused"), ""},
-		"holidays ended":      {deadline("holidays", -30, true), "warning holidays " + operator},
-		"no metrics":          {metrics(""), ""},
-		"disk filling":        {metrics("hutong_disk_free_bytes 1e10\nhutong_disk_size_bytes 1e11"), "warning disk-space " + administrator},
-		"disk full":           {metrics("hutong_disk_free_bytes 0\nhutong_disk_size_bytes 1e11"), "problem disk-space " + administrator},
-		"no database":         {metrics("hutong_use_records_database 0"), "warning records-no-database " + operator},
-		"database fails":      {metrics("hutong_use_records_database 1\nhutong_use_records_database_failing_seconds 9"), "warning records-database " + administrator},
-		"open files":          {metrics("process_open_fds 900\nprocess_max_fds 1024"), "warning open-files " + administrator},
-		"recent backup":       {metrics("hutong_backup_due_timestamp_seconds 1.9e9"), ""},
-		"clock":               {checks("[+] leader ok\n[-] clock: behind\n"), "problem clock " + administrator},
-		"old build":           {checks("[-] national-list: list 2 asks for format version 2"), "problem national-list " + operator},
-		"unknown check":       {checks("[-] new: failed"), "problem new " + operator},
-		"no reason":           {checks("Bad Gateway"), "problem ready " + operator},
+		"fresh": {province(state{Freshness: "fresh"}), ""},
+		"silent neighbour": {
+			province(state{Oldest: "head", Sequence: 1}),
+			"problem freshness the operator of province 440000",
+		},
+		"new neighbour": {province(state{Oldest: "head"}), "warning freshness the operator of province 440000"},
+		"own head":      {province(state{Oldest: "head", Local: true}), "problem freshness " + operator},
+		"own list":      {province(state{Oldest: "trust list", Local: true}), "problem freshness " + listSigners},
+		"fork": {
+			province(state{Oldest: "contested national list", Sequence: 1}),
+			"problem freshness " + coordinator,
+		},
+		"equivocation":    {province(state{Evidence: "two heads"}), "problem equivocation " + coordinator},
+		"diverged":        {province(state{Diverged: true}), "problem diverged " + coordinator},
+		"suspended":       {province(state{Status: "suspended", Local: true}), "problem suspended " + coordinator},
+		"own suspended":   {own("suspended"), "problem suspended " + coordinator},
+		"own withdrawn":   {own("withdrawn"), "problem withdrawn " + operator},
+		"other withdrawn": {province(state{Status: "withdrawn", Evidence: "two heads", Oldest: "head"}), ""},
+		"other suspended": {province(state{Status: "suspended"}), ""},
+		"rejected anchor": {
+			province(state{Freshness: "fresh", Local: true, Refused: make([]api.RefusedAnchor, 1)}),
+			"problem anchor " + listSigners,
+		},
+		"overdue authorities": {
+			province(state{Freshness: "fresh", Local: true, Overdue: make([]api.OverdueAuthority, 200)}),
+			"problem heartbeat " + authority,
+		},
+		"not due":           {deadline("trust-list", 30, false), ""},
+		"due":               {deadline("trust-list", 10, true), "warning trust-list " + listSigners},
+		"nearly expired":    {deadline("national-list", 2, true), "problem national-list " + coordinator},
+		"fresh CRL":         {crl(api.CRLFresh, ""), ""},
+		"failing CRL":       {crl(api.CRLFailing, "refused"), "warning crl " + operator},
+		"unread delta CRL":  {crl(api.CRLPartial, ""), "problem crl " + operator},
+		"overdue CRL":       {crl(api.CRLStale, ""), "problem crl " + operator},
+		"CRL never fetched": {crl(api.CRLNotLoaded, "refused"), "problem crl " + operator},
+		"unneeded CRL":      {crl(api.CRLUnneeded, "refused"), ""},
+		"holidays ended":    {deadline("holidays", -30, true), "warning holidays " + operator},
+		"no metrics":        {metrics(""), ""},
+		"disk filling": {
+			metrics("hutong_disk_free_bytes 1e10\nhutong_disk_size_bytes 1e11"),
+			"warning disk-space " + administrator,
+		},
+		"disk full": {
+			metrics("hutong_disk_free_bytes 0\nhutong_disk_size_bytes 1e11"),
+			"problem disk-space " + administrator,
+		},
+		"no database": {metrics("hutong_use_records_database 0"), "warning records-no-database " + operator},
+		"database fails": {
+			metrics("hutong_use_records_database 1\nhutong_use_records_database_failing_seconds 9"),
+			"warning records-database " + administrator,
+		},
+		"open files": {
+			metrics("process_open_fds 900\nprocess_max_fds 1024"),
+			"warning open-files " + administrator,
+		},
+		"recent backup": {metrics("hutong_backup_due_timestamp_seconds 1.9e9"), ""},
+		"clock":         {checks("[+] leader ok\n[-] clock: behind\n"), "problem clock " + administrator},
+		"old build": {
+			checks("[-] national-list: list 2 asks for format version 2"),
+			"problem national-list " + operator,
+		},
+		"unknown check": {checks("[-] new: failed"), "problem new " + operator},
+		"no reason":     {checks("Bad Gateway"), "problem ready " + operator},
 	} {
 		var r Report
 		c.examine(&r)
@@ -101,7 +137,9 @@ func TestFindings(t *testing.T) {
 }
 
 func TestNodeDownBehindProxy(t *testing.T) {
-	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "<html>", http.StatusBadGateway) }))
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "<html>", http.StatusBadGateway)
+	}))
 	defer proxy.Close()
 	n, err := connect.Open(proxy.URL, connect.Config{})
 	if err != nil {

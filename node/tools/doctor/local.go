@@ -23,18 +23,30 @@ import (
 	"github.com/hutong-project/hutong/trust/crypto/sm2sig"
 )
 
-var resetHighWaterMark = advice{administrator, "After a restore, follow `hutong keys repair --help` on every node. Otherwise treat the node's keys as stolen."}
+var resetHighWaterMark = advice{
+	administrator,
+	"After a restore, follow `hutong keys repair --help` on every node. Otherwise treat the node's keys as stolen.",
+}
 
-var startKeyServer = advice{administrator, "Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running."}
+var startKeyServer = advice{
+	administrator,
+	"Read `journalctl -u hutong-keys`, check the device, and run `systemctl restart hutong-keys`. Leave the node running.",
+}
 
-var restorePassphrase = advice{operator, "As root, run `systemctl start hutong-passphrase`. If the file is still missing, repeat `hutong node install`, which encrypts the passphrase."}
+var restorePassphrase = advice{
+	operator,
+	"As root, run `systemctl start hutong-passphrase`. If the file is still missing, repeat `hutong node install`, which encrypts the passphrase.",
+}
 
 // configuration checks the configuration and the files that it names. It returns nil if the configuration is invalid.
 func (r *Report) configuration(o Options) *config.Config {
 	r.Examined = append(r.Examined, o.Config)
 	cfg, err := config.Load(o.Config)
 	if err != nil {
-		r.add(Problem, "configuration", err.Error(), advice{operator, "Install the node's bundle again with `hutong node install`. Do not restart a running node before that."})
+		r.add(Problem, "configuration", err.Error(), advice{
+			operator,
+			"Install the node's bundle again with `hutong node install`. Do not restart a running node before that.",
+		})
 		return nil
 	}
 	if keydir.CheckUser(cfg.DataDir) != nil {
@@ -50,20 +62,35 @@ func (r *Report) configuration(o Options) *config.Config {
 				r.add(Problem, "passphrase", line, restorePassphrase)
 				continue
 			}
-			r.add(Problem, "files", line, advice{operator, "Check the passphrase, or repeat `hutong node install`. Keys need the node's user as owner and mode 0600. Do not restart a running node before that."})
+			r.add(Problem, "files", line, advice{
+				operator,
+				"Check the passphrase, or repeat `hutong node install`. Keys need the node's user as owner and mode 0600. Do not restart a running node before that.",
+			})
 		}
 	} else if !decrypted {
 		r.add(Warning, "passphrase", "there is no passphrase, so the keys were not opened",
-			advice{operator, "Pass --passphrase-file. In /etc/hutong, `hutong node install` encrypts the passphrase, so that the node can restart unattended."})
+			advice{
+				operator,
+				"Pass --passphrase-file. In /etc/hutong, `hutong node install` encrypts the passphrase, so that the node can restart unattended.",
+			})
 	}
 	for _, warning := range server.SecretWarnings(cfg) {
-		r.add(Warning, "secrets", warning, advice{operator, "Follow docs/operate/assessment.md, and pack the node's files again."})
+		r.add(Warning, "secrets", warning, advice{
+			operator,
+			"Follow docs/operate/assessment.md, and pack the node's files again.",
+		})
 	}
 	if _, err := datadir.ReadIdentity(store.Disk, cfg.DataDir); errors.Is(err, state.ErrNewer) {
 		r.add(Problem, "release", err.Error(),
-			advice{operator, "Install the release that the other nodes run. Do not restart a running node before that."})
+			advice{
+				operator,
+				"Install the release that the other nodes run. Do not restart a running node before that.",
+			})
 	} else if errors.Is(err, datadir.ErrWrong) {
-		r.add(Problem, "data", err.Error(), advice{operator, "Do as the symptom says. Do not restart a running node before that."})
+		r.add(Problem, "data", err.Error(), advice{
+			operator,
+			"Do as the symptom says. Do not restart a running node before that.",
+		})
 	}
 	if held, err := livesettings.Open(cfg, nil, nil); err == nil { // checkFiles has reported an error
 		cfg = held.Config()
@@ -94,7 +121,10 @@ func checkFiles(cfg *config.Config) (decrypted bool, err error) {
 func (r *Report) holidays(symptom string) {
 	if !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Check == string(expiry.Holidays) }) {
 		r.add(Warning, string(expiry.Holidays), symptom,
-			advice{operator, "Copy the State Council's notice into objections.holidays and objections.workdays in settings.yaml, and run `hutong province publish`."})
+			advice{
+				operator,
+				"Copy the State Council's notice into objections.holidays and objections.workdays in settings.yaml, and run `hutong province publish`.",
+			})
 	}
 }
 
@@ -103,18 +133,28 @@ func (r *Report) machine(ctx context.Context, cfg *config.Config) {
 	if usage, err := store.Disk.GetDiskUsage(cfg.DataDir); err == nil { // a new node has no directory yet
 		r.disk(float64(usage.AvailBytes), float64(usage.TotalBytes))
 	}
-	for _, address := range []string{cmp.Or(cfg.Cluster.Listen, cfg.Self().Address), cfg.Federation.Listen, cfg.API.Listen} {
+	for _, address := range []string{
+		cmp.Or(cfg.Cluster.Listen, cfg.Self().Address),
+		cfg.Federation.Listen,
+		cfg.API.Listen,
+	} {
 		host, _, _ := net.SplitHostPort(address)
 		l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 		if err != nil {
 			r.add(Problem, "address", fmt.Sprintf("this machine cannot listen on %s", address),
-				advice{operator, "Check that this is the right machine. Behind a gateway, set cluster.listen for this node in settings.yaml to an address that `ip address` shows; pack and install."})
+				advice{
+					operator,
+					"Check that this is the right machine. Behind a gateway, set cluster.listen for this node in settings.yaml to an address that `ip address` shows; pack and install.",
+				})
 			continue
 		}
 		l.Close()
 		if accepts(ctx, address) {
 			r.add(Warning, "port", fmt.Sprintf("a process already listens on %s", address),
-				advice{administrator, "Find it with `ss -ltnp`. Unless it is this node, stop it or move it to another port."})
+				advice{
+					administrator,
+					"Find it with `ss -ltnp`. Unless it is this node, stop it or move it to another port.",
+				})
 		}
 	}
 }
@@ -124,7 +164,10 @@ func (r *Report) members(ctx context.Context, cfg *config.Config) {
 	for _, m := range cfg.Cluster.Members {
 		if m.ID != cfg.Node && !accepts(ctx, m.Address) {
 			r.add(Problem, "cluster-port", fmt.Sprintf("node %s accepts no connection on %s", m.ID, m.Address),
-				advice{administrator, "Start that node with `systemctl start hutong`. If it runs, open the port in the firewall."})
+				advice{
+					administrator,
+					"Start that node with `systemctl start hutong`. If it runs, open the port in the firewall.",
+				})
 		}
 	}
 }
@@ -140,7 +183,14 @@ func accepts(ctx context.Context, address string) bool {
 // disk warns if less than a fifth is free. Below 1 GiB that is a problem. The arguments are bytes.
 func (r *Report) disk(free, size float64) {
 	if free < size/5 {
-		r.add(problemIf(free < 1<<30), "disk-space", fmt.Sprintf("only %d of %d MiB are free on the data disk", int64(free)>>20, int64(size)>>20),
-			advice{administrator, "Enlarge the disk or delete files outside dataDir. If the node stopped with 75, run `hutong node compact --free-reserve` and start it."})
+		r.add(
+			problemIf(free < 1<<30),
+			"disk-space",
+			fmt.Sprintf("only %d of %d MiB are free on the data disk", int64(free)>>20, int64(size)>>20),
+			advice{
+				administrator,
+				"Enlarge the disk or delete files outside dataDir. If the node stopped with 75, run `hutong node compact --free-reserve` and start it.",
+			},
+		)
 	}
 }

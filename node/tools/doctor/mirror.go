@@ -7,8 +7,14 @@ import (
 )
 
 var (
-	mendMirror   = advice{operator, "Look up the symptom in docs/operate/mirrors.md, \"When something is wrong\". `journalctl -u hutong -n 50` has the details."}
-	mendUpstream = advice{operator, "The mirror gets no data. Check its upstream, the link to it, and the national digest."}
+	mendMirror = advice{
+		operator,
+		"Look up the symptom in docs/operate/mirrors.md, \"When something is wrong\". `journalctl -u hutong -n 50` has the details.",
+	}
+	mendUpstream = advice{
+		operator,
+		"The mirror gets no data. Check its upstream, the link to it, and the national digest.",
+	}
 )
 
 // adviseMirror replaces the advice that fits only a node. A mirror that gets no data cannot tell whether anybody else is at fault.

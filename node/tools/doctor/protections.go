@@ -21,13 +21,26 @@ func (r *Report) protections(cfg *config.Config) {
 		present bool
 		symptom string
 	}{
-		{config.StorageKey, len(cfg.Keys.Storage) > 0, "this node has no storage key, so its data and its backups are not encrypted"},
+		{
+			config.StorageKey,
+			len(cfg.Keys.Storage) > 0,
+			"this node has no storage key, so its data and its backups are not encrypted",
+		},
 		{config.AuditKey, cfg.Keys.Audit != "", "this node has no audit key, so it keeps no audit log"},
-		{config.EncryptionKey, len(cfg.Keys.Encryption) > 0, "this node has no encryption key, so it can neither ask nor answer other provinces"},
+		{
+			config.EncryptionKey,
+			len(cfg.Keys.Encryption) > 0,
+			"this node has no encryption key, so it can neither ask nor answer other provinces",
+		},
 	} {
 		if !key.present {
-			r.add(Warning, string(key.kind)+"-key", key.symptom, advice{operator,
-				fmt.Sprintf("Repeat `hutong node install`. If the bundle has no such key, first run `hutong province key rotate %s`.", key.kind)})
+			r.add(Warning, string(key.kind)+"-key", key.symptom, advice{
+				operator,
+				fmt.Sprintf(
+					"Repeat `hutong node install`. If the bundle has no such key, first run `hutong province key rotate %s`.",
+					key.kind,
+				),
+			})
 		}
 	}
 }
@@ -36,6 +49,9 @@ func (r *Report) protections(cfg *config.Config) {
 func (r *Report) plainHTTP(host string) {
 	if host != "localhost" && !net.ParseIP(host).IsLoopback() {
 		r.add(Warning, "plain-http", "tokens and credentials reach this node unencrypted",
-			advice{operator, "Run `hutong province set plain-http --off` and install the new bundles, or publish an HTTPS front end in api.trustedProxies."})
+			advice{
+				operator,
+				"Run `hutong province set plain-http --off` and install the new bundles, or publish an HTTPS front end in api.trustedProxies.",
+			})
 	}
 }

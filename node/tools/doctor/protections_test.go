@@ -15,7 +15,10 @@ func TestMissingProtections(t *testing.T) {
 		cfg  config.Config
 		want []string
 	}{
-		{config.Config{API: config.API{Listen: "10.0.0.1:8100"}}, []string{"plain-http", "storage-key", "audit-key", "encryption-key"}},
+		{
+			config.Config{API: config.API{Listen: "10.0.0.1:8100"}},
+			[]string{"plain-http", "storage-key", "audit-key", "encryption-key"},
+		},
 		{config.Config{API: config.API{Listen: "10.0.0.1:8100", TLS: new(config.HTTPS)}, Keys: keys}, nil},
 		{config.Config{API: config.API{Listen: "127.0.0.1:8100"}, Mirror: new(config.Mirror)}, nil},
 	} {

@@ -14,7 +14,14 @@ func (r *Report) roots(ctx context.Context, n *client.Client) {
 		return
 	}
 	if d, err := national.ReadTrusted(raw); err == nil && d.HasTrialRoot() {
-		r.add(Warning, "trial-root", "the national list has a root of the coordinator's own, which is for trials only: 电子签名法 demands a licensed CA",
-			advice{coordinator, "Before production, add the state's roots with `hutong national root add`, and remove this one with `hutong national root remove`."})
+		r.add(
+			Warning,
+			"trial-root",
+			"the national list has a root of the coordinator's own, which is for trials only: 电子签名法 demands a licensed CA",
+			advice{
+				coordinator,
+				"Before production, add the state's roots with `hutong national root add`, and remove this one with `hutong national root remove`.",
+			},
+		)
 	}
 }

@@ -38,8 +38,13 @@ func (r *Report) running(ctx context.Context, cfg *config.Config, o Options) (re
 		return r.unreachable(err)
 	}
 	if cfg != nil && (state.Node != cfg.Node || state.Province != cfg.Code()) {
-		r.add(Problem, "identity", fmt.Sprintf("node %s of %s responds, but the configuration is for node %s of %s", state.Node, state.Province, cfg.Node, cfg.Province),
-			advice{operator, "Check --node and api.listen, and that this machine has its own node's configuration."})
+		r.add(
+			Problem,
+			"identity",
+			fmt.Sprintf("node %s of %s responds, but the configuration is for node %s of %s",
+				state.Node, state.Province, cfg.Node, cfg.Province),
+			advice{operator, "Check --node and api.listen, and that this machine has its own node's configuration."},
+		)
 	}
 	if at, err := url.Parse(n.Base()); cfg == nil && err == nil && at.Scheme == "http" {
 		r.plainHTTP(at.Hostname())
@@ -96,7 +101,8 @@ func Connect(cfg *config.Config, address string, with connect.Config) (*client.C
 		host = leaf.IPAddresses[0].String()
 	}
 	with.CAFile = cfg.API.TLS.Certificate
-	with.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) { // the name may belong to a load balancer
+	// the name may belong to a load balancer
+	with.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
 	return connect.Open("https://"+net.JoinHostPort(host, port), with)
@@ -125,15 +131,30 @@ func (r *Report) unreachable(err error) (responds bool) {
 	var problem *client.ProblemError
 	switch {
 	case errors.As(err, &certificate):
-		r.add(Problem, "https", err.Error(), advice{operator, "Use the province's profile, or name the node's CA in --cacert, and use a name in its certificate. If that has expired, run `hutong province key rotate certificates` and install the bundles."})
+		r.add(Problem, "https", err.Error(), advice{
+			operator,
+			"Use the province's profile, or name the node's CA in --cacert, and use a name in its certificate. If that has expired, run `hutong province key rotate certificates` and install the bundles.",
+		})
 	case errors.Is(err, tlcp.ErrHandshake):
-		r.add(Problem, "https", err.Error(), advice{operator, "Check api.allow, the key server, --cacert and --tlcp-cert. With api.monitor, this command needs no TLCP."})
+		r.add(Problem, "https", err.Error(), advice{
+			operator,
+			"Check api.allow, the key server, --cacert and --tlcp-cert. With api.monitor, this command needs no TLCP.",
+		})
 	case errors.As(err, &problem) && problem.Status == http.StatusForbidden:
-		r.add(Problem, "access", err.Error(), advice{operator, "Add this machine's address to api.allow in settings.yaml, and run `hutong province publish` from an address that is allowed."})
+		r.add(Problem, "access", err.Error(), advice{
+			operator,
+			"Add this machine's address to api.allow in settings.yaml, and run `hutong province publish` from an address that is allowed.",
+		})
 	case problem != nil, errors.Is(err, client.ErrResponse), errors.Is(err, http.ErrSchemeMismatch):
-		r.add(Problem, "response", err.Error(), advice{operator, "Check the port and the choice of http or https. Use the same version of hutong as the node."})
+		r.add(Problem, "response", err.Error(), advice{
+			operator,
+			"Check the port and the choice of http or https. Use the same version of hutong as the node.",
+		})
 	default:
-		r.add(Problem, "down", err.Error(), advice{operator, "Check the address. Run `systemctl status hutong` and `journalctl -u hutong -n 50` on the node, and look up the exit code in docs/operate/runbook.md."})
+		r.add(Problem, "down", err.Error(), advice{
+			operator,
+			"Check the address. Run `systemctl status hutong` and `journalctl -u hutong -n 50` on the node, and look up the exit code in docs/operate/runbook.md.",
+		})
 		return false
 	}
 	return true
@@ -160,7 +181,10 @@ func (r *Report) metrics(text string, now trust.Time) {
 	}
 	if due, ok := m["hutong_backup_due_timestamp_seconds"]; ok && due < float64(now) {
 		r.add(Warning, "backup", "this node has sent no backup within the last two days",
-			advice{operator, "Run `hutong backup save` daily, unless another node of the cluster supplies the backups."})
+			advice{
+				operator,
+				"Run `hutong backup save` daily, unless another node of the cluster supplies the backups.",
+			})
 	}
 }
 

@@ -14,40 +14,91 @@ import (
 )
 
 var (
-	readLog         = advice{operator, "Follow the message. `journalctl -u hutong -n 50` has the details."}
-	wait            = advice{operator, "Wait, and do not restart the node. `hutong status --ready --wait 10m` returns when it is ready."}
-	publishNational = advice{coordinator, "Send the newest national list with `hutong national sign FILE`. If it is due, first sign the next one with `hutong national sign`."}
-	publishList     = advice{listSigners, "Run `hutong province publish`."}
-	signHeads       = advice{operator, "The cluster needs a leader, correct clocks, and a head key that the national list names. Read the leader's log."}
-	newEpoch        = advice{coordinator, "Save any proof with `hutong status evidence`. Once the cause is removed, run `hutong national new-epoch`, sign and publish."}
-	checkMirror     = advice{operator, "Run `hutong doctor` on the mirror, and check that it has its newest bundle. A mirror behind a one-way gate never reports."}
-	readmit         = advice{coordinator, "Once the cause is removed, run `hutong national member CODE readmit`, sign and publish."}
-	upgrade         = advice{operator, "Install the version of hutong that the other provinces run, one node at a time."}
+	readLog = advice{operator, "Follow the message. `journalctl -u hutong -n 50` has the details."}
+	wait    = advice{
+		operator,
+		"Wait, and do not restart the node. `hutong status --ready --wait 10m` returns when it is ready.",
+	}
+	publishNational = advice{
+		coordinator,
+		"Send the newest national list with `hutong national sign FILE`. If it is due, first sign the next one with `hutong national sign`.",
+	}
+	publishList = advice{listSigners, "Run `hutong province publish`."}
+	signHeads   = advice{
+		operator,
+		"The cluster needs a leader, correct clocks, and a head key that the national list names. Read the leader's log.",
+	}
+	newEpoch = advice{
+		coordinator,
+		"Save any proof with `hutong status evidence`. Once the cause is removed, run `hutong national new-epoch`, sign and publish.",
+	}
+	checkMirror = advice{
+		operator,
+		"Run `hutong doctor` on the mirror, and check that it has its newest bundle. A mirror behind a one-way gate never reports.",
+	}
+	readmit = advice{
+		coordinator,
+		"Once the cause is removed, run `hutong national member CODE readmit`, sign and publish.",
+	}
+	upgrade = advice{
+		operator,
+		"Install the version of hutong that the other provinces run, one node at a time.",
+	}
 )
 
 // forCheck has the advice for the checks of /readyz.
 var forCheck = map[string]advice{
-	"leader":        {operator, "Start the other nodes and check the network between them. A majority must run. Delete no data directory."},
-	"tlcp":          startKeyServer,
-	"caught-up":     wait,
-	"recovery":      {operator, "The cluster fetches its data from other provinces. Check with `hutong status federation` that it reaches two of them (docs/operate/backup.md)."},
-	"clock":         {administrator, "Check `timedatectl` and NTP on all nodes and correct the clock. No restart is needed."},
-	"agreement":     {operator, "Compare `hutong version` on all nodes. Stop the wrong node and run `hutong cluster resync` there (docs/operate/nodes.md)."},
+	"leader": {
+		operator,
+		"Start the other nodes and check the network between them. A majority must run. Delete no data directory.",
+	},
+	"tlcp":      startKeyServer,
+	"caught-up": wait,
+	"recovery": {
+		operator,
+		"The cluster fetches its data from other provinces. Check with `hutong status federation` that it reaches two of them (docs/operate/backup.md).",
+	},
+	"clock": {
+		administrator,
+		"Check `timedatectl` and NTP on all nodes and correct the clock. No restart is needed.",
+	},
+	"agreement": {
+		operator,
+		"Compare `hutong version` on all nodes. Stop the wrong node and run `hutong cluster resync` there (docs/operate/nodes.md).",
+	},
 	"national-list": publishNational,
-	"federation":    {administrator, "Check the link to other provinces and the firewall. `hutong status federation` shows the last errors."},
-	"disk":          {administrator, "Check the data disk with `df -h` and `dmesg`."},
-	"membership":    {operator, "Run `hutong status members` against another node. Replace a removed node under a new id (docs/operate/nodes.md)."},
+	"federation": {
+		administrator,
+		"Check the link to other provinces and the firewall. `hutong status federation` shows the last errors.",
+	},
+	"disk": {administrator, "Check the data disk with `df -h` and `dmesg`."},
+	"membership": {
+		operator,
+		"Run `hutong status members` against another node. Replace a removed node under a new id (docs/operate/nodes.md).",
+	},
 }
 
 var forDeadline = map[expiry.Kind]advice{
-	expiry.NationalList:       publishNational,
-	expiry.TrustList:          publishList,
-	expiry.Head:               signHeads,
-	expiry.Anchor:             {authority, "Run `hutong issuer init`. The province lists the new key with `hutong province anchor import`, signs and publishes."},
-	expiry.ClusterCertificate: {operator, "Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed."},
-	expiry.ClusterCA:          {operator, "Replace the cluster's CA as docs/operate/nodes.md describes."},
-	expiry.APICertificate:     {operator, "Run `hutong province key rotate certificates` and install the bundles. Renew a certificate of your own in nodes/NAME of the key directory."},
-	expiry.TLCPCertificate:    {operator, "Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed."},
+	expiry.NationalList: publishNational,
+	expiry.TrustList:    publishList,
+	expiry.Head:         signHeads,
+	expiry.Anchor: {
+		authority,
+		"Run `hutong issuer init`. The province lists the new key with `hutong province anchor import`, signs and publishes.",
+	},
+	expiry.ClusterCertificate: {
+		operator,
+		"Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed.",
+	},
+	expiry.ClusterCA: {operator, "Replace the cluster's CA as docs/operate/nodes.md describes."},
+	expiry.APICertificate: {
+		operator,
+		"Run `hutong province key rotate certificates` and install the bundles. Renew a certificate of your own in nodes/NAME of the key directory.",
+	},
+	expiry.TLCPCertificate: {
+		operator,
+		"Run `hutong province key rotate certificates` and install each bundle on its node. No restart is needed.",
+	},
 }
 
 // notReady reports the failed checks in the text of /readyz?verbose. It always reports a problem, even for an unknown check.
@@ -70,11 +121,17 @@ func (r *Report) notReady(text string) {
 
 func (r *Report) state(s *api.NodeState, now trust.Time) {
 	for _, m := range s.Missing {
-		r.add(Problem, "member", m.String(), advice{operator, "Run `hutong doctor` on that node. Restart no other node until it is back."})
+		r.add(Problem, "member", m.String(), advice{
+			operator,
+			"Run `hutong doctor` on that node. Restart no other node until it is back.",
+		})
 	}
 	r.settings(s.Node, s.Settings, s.Mirror != nil)
 	if s.Loss != nil {
-		r.add(Problem, "loss", s.Loss.String(), advice{operator, "Read `hutong status loss`, tell the authorities, and acknowledge it."})
+		r.add(Problem, "loss", s.Loss.String(), advice{
+			operator,
+			"Read `hutong status loss`, tell the authorities, and acknowledge it.",
+		})
 	}
 	for _, warning := range s.Warnings {
 		if warning == operate.DoubleSignWarning {
@@ -96,14 +153,18 @@ func (r *Report) state(s *api.NodeState, now trust.Time) {
 		}
 	}
 	for _, m := range s.Mirrors {
-		if problem := m.Problem(); problem != "" { // a warning, because this node is well and clients go to another address
+		// a warning, because this node is well and clients go to another address
+		if problem := m.Problem(); problem != "" {
 			r.add(Warning, "mirror", problem, checkMirror)
 		}
 	}
 	if own := s.Suspended(); own != nil { // it explains the age of all other provinces, and nothing can be published
 		a := readmit
 		if own.Status == string(national.Withdrawn) {
-			a = advice{operator, "A withdrawal is permanent. Send the counters elsewhere, and stop the nodes when nobody needs their records."}
+			a = advice{
+				operator,
+				"A withdrawal is permanent. Send the counters elsewhere, and stop the nodes when nobody needs their records.",
+			}
 		}
 		r.add(Problem, own.Status, own.Suspension().String(), a)
 		return
@@ -123,7 +184,12 @@ func (r *Report) province(p *api.ProvinceState) {
 	case p.Evidence != "":
 		r.add(Problem, "equivocation", fmt.Sprintf("%s contradicts itself: %s", p.Province, p.Evidence), newEpoch)
 	case p.Diverged:
-		r.add(Problem, "diverged", fmt.Sprintf("the log of %s differs from the one that the national list names", p.Province), newEpoch)
+		r.add(
+			Problem,
+			"diverged",
+			fmt.Sprintf("the log of %s differs from the one that the national list names", p.Province),
+			newEpoch,
+		)
 	case p.List == 0 && p.Local:
 		r.add(Problem, "trust-list", fmt.Sprintf("%s has published no trust list", p.Province), publishList)
 	case p.Freshness != registry.Fresh.String():
@@ -131,8 +197,15 @@ func (r *Report) province(p *api.ProvinceState) {
 	}
 	for _, a := range p.Refused {
 		if p.Local {
-			r.add(Problem, "anchor", fmt.Sprintf("%s: anchor %s is rejected: %s: %s", p.Province, a.ID, a.Code, a.Detail),
-				advice{listSigners, "Correct the entry with `hutong province anchor change`, and publish. If its CA is revoked, list a new certificate and withdraw the anchor."})
+			r.add(
+				Problem,
+				"anchor",
+				fmt.Sprintf("%s: anchor %s is rejected: %s: %s", p.Province, a.ID, a.Code, a.Detail),
+				advice{
+					listSigners,
+					"Correct the entry with `hutong province anchor change`, and publish. If its CA is revoked, list a new certificate and withdraw the anchor.",
+				},
+			)
 		}
 	}
 	r.overdue(p.Overdue)
@@ -148,8 +221,16 @@ func (r *Report) overdue(all []api.OverdueAuthority) {
 	for _, a := range all[:min(len(all), named)] {
 		names = append(names, a.Name+" ("+a.Authority+")")
 	}
-	r.add(Problem, "heartbeat", fmt.Sprintf("authorities whose heartbeat is overdue: %d, among them %s; their credentials are indeterminate", len(all), strings.Join(names, ", ")),
-		advice{authority, "Start the connector or the other program that reports the statuses. If it runs, read its log: a change may wait for `hutong issuer confirm`. `hutong status -o json` lists all of them."})
+	r.add(
+		Problem,
+		"heartbeat",
+		fmt.Sprintf("authorities whose heartbeat is overdue: %d, among them %s; their credentials are indeterminate",
+			len(all), strings.Join(names, ", ")),
+		advice{
+			authority,
+			"Start the connector or the other program that reports the statuses. If it runs, read its log: a change may wait for `hutong issuer confirm`. `hutong status -o json` lists all of them.",
+		},
+	)
 }
 
 // stale attributes old data to the people who renew its oldest part.
@@ -161,13 +242,19 @@ func (r *Report) stale(p *api.ProvinceState) {
 	case is(registry.PartNationalHead):
 		a = publishNational
 	case is(registry.PartNationalFork):
-		a = advice{coordinator, "Two national lists have the same number. Find out who signed them, drop those keys with `hutong national rotate`, and publish the next list."}
+		a = advice{
+			coordinator,
+			"Two national lists have the same number. Find out who signed them, drop those keys with `hutong national rotate`, and publish the next list.",
+		}
 	case is(registry.PartFormat):
 		a = upgrade
 	case p.CatchUp != nil:
 		a = advice{operator, "Wait while the node fetches the log. `hutong status` shows the progress."}
 	case !p.Local:
-		a = advice{fmt.Sprintf("the operator of province %s", p.Province), "Run `hutong doctor` in that province. If it finds nothing, check the link with `hutong status federation` on both sides."}
+		a = advice{
+			fmt.Sprintf("the operator of province %s", p.Province),
+			"Run `hutong doctor` in that province. If it finds nothing, check the link with `hutong status federation` on both sides.",
+		}
 	case is(registry.PartTrustList), is(registry.PartListKeys):
 		a = publishList
 	}
@@ -175,5 +262,6 @@ func (r *Report) stale(p *api.ProvinceState) {
 	if p.LastError != "" {
 		symptom += "; " + p.LastError
 	}
-	r.add(problemIf(p.Local || p.Sequence > 0), "freshness", symptom, a) // a newly admitted province may not have started yet
+	// a newly admitted province may not have started yet
+	r.add(problemIf(p.Local || p.Sequence > 0), "freshness", symptom, a)
 }

@@ -56,7 +56,10 @@ func BenchmarkSign(b *testing.B) {
 			}
 		}
 		b.Run("what=head/key="+k.name, heads("110000"))
-		b.Run("what=head-of-8-at-once/key="+k.name, heads("310000", "320000", "330000", "340000", "350000", "360000", "370000", "410000"))
+		b.Run(
+			"what=head-of-8-at-once/key="+k.name,
+			heads("310000", "320000", "330000", "340000", "350000", "360000", "370000", "410000"),
+		)
 	}
 }
 

@@ -213,7 +213,9 @@ func (s *Server) unusedKey(role keyclient.Role) (uint32, *sm2sig.PublicKey, erro
 	for _, index := range s.cfg.Indexes {
 		// A client with the master index could decrypt the master keys.
 		if index == 0 || index == s.device.MasterIndex() ||
-			slices.ContainsFunc(keys, func(k keyclient.Key) bool { return k.Origin.Index == index && k.Destroyed == 0 }) {
+			slices.ContainsFunc(keys, func(k keyclient.Key) bool {
+				return k.Origin.Index == index && k.Destroyed == 0
+			}) {
 			continue
 		}
 		public, err := s.device.Public(index, policy.Decrypts(role))
@@ -221,5 +223,7 @@ func (s *Server) unusedKey(role keyclient.Role) (uint32, *sm2sig.PublicKey, erro
 			return index, public, err
 		}
 	}
-	return 0, nil, refuse(errors.New("the device has no unused key; make key pairs with the vendor's tool and name them with --indexes"))
+	return 0, nil, refuse(
+		errors.New("the device has no unused key; make key pairs with the vendor's tool and name them with --indexes"),
+	)
 }

@@ -152,11 +152,22 @@ func (s *Server) Enrol(file []byte) (string, error) {
 // at least eight digits. Only the vendor's tool can erase a key in a device.
 func (s *Server) Destroy(id, reason string) (keyclient.Key, error) {
 	keys, _ := s.usageLog.Inventory()
-	keys = slices.DeleteFunc(keys, func(k keyclient.Key) bool { return len(id) < 8 || !strings.HasPrefix(k.ID.String(), id) })
+	keys = slices.DeleteFunc(keys, func(k keyclient.Key) bool {
+		return len(id) < 8 || !strings.HasPrefix(k.ID.String(), id)
+	})
 	if len(keys) != 1 {
-		return keyclient.Key{}, fmt.Errorf("%.64q names %d keys of the key inventory, want one; see `hutong keys report`", id, len(keys))
+		return keyclient.Key{}, fmt.Errorf(
+			"%.64q names %d keys of the key inventory, want one; see `hutong keys report`",
+			id, len(keys),
+		)
 	}
-	return keys[0], s.usageLog.Append(keylog.Entry{Op: keylog.OpDestroy, By: operator(), Key: keys[0].ID, Role: keys[0].Role, Reason: reason})
+	return keys[0], s.usageLog.Append(keylog.Entry{
+		Op:     keylog.OpDestroy,
+		By:     operator(),
+		Key:    keys[0].ID,
+		Role:   keys[0].Role,
+		Reason: reason,
+	})
 }
 
 // ResetHighWaterMark forgets the high-water mark of a series and returns it. The next statement of the series may have any number.

@@ -92,7 +92,12 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 	if must(key.DeriveKey("hutong/v1/a")) != must(local.DeriveKey("hutong/v1/a")) {
 		t.Error("an imported key derives another key than before")
 	}
-	want(t, "a storage key decrypts", errOf(key.Decrypt(must(key.Public().Encrypt(secret, sm2sig.C1C3C2)), sm2sig.C1C3C2)), refused)
+	want(
+		t,
+		"a storage key decrypts",
+		errOf(key.Decrypt(must(key.Public().Encrypt(secret, sm2sig.C1C3C2)), sm2sig.C1C3C2)),
+		refused,
+	)
 	for _, order := range []sm2sig.Order{sm2sig.C1C3C2, sm2sig.C1C2C3} {
 		key, _ := h.Key(keyclient.RoleEncryption)
 		ciphertext := must(key.Public().Encrypt(secret, order))
@@ -112,7 +117,13 @@ func TestOperationsLeaveNoSecretOnDisk(t *testing.T) {
 	}
 	r := must(h.Client.Report())
 	k := r.Keys[0]
-	if len(r.Keys) != 4 || k.Uses != 1 || k.Failures != 2 || k.LastUsed == 0 || !k.Origin.Imported || k.Origin.By[0] == '-' || r.UsageLog.Problem != "" {
+	if len(r.Keys) != 4 ||
+		k.Uses != 1 ||
+		k.Failures != 2 ||
+		k.LastUsed == 0 ||
+		!k.Origin.Imported ||
+		k.Origin.By[0] == '-' ||
+		r.UsageLog.Problem != "" {
 		t.Errorf("Report = %+v, want an imported key with 1 use and 2 failures", r)
 	}
 
@@ -147,11 +158,20 @@ func TestRolesAreBound(t *testing.T) {
 	want(t, "another master key", keyservertest.Start(t).Client.Check(file), refused)
 	want(t, "unwrapping a key", errOf(h.Client.Unwrap(file)), refused)
 	want(t, "wrapping as a key", errOf(h.Client.Wrap(keyclient.RoleHead, "", make([]byte, 16))), refused)
-	for role, result := range map[keyclient.Role]error{keyclient.RoleOperator: refused, keyclient.RoleHead: refused, keyclient.RoleClusterSecret: nil} {
+	for role, result := range map[keyclient.Role]error{
+		keyclient.RoleOperator:      refused,
+		keyclient.RoleHead:          refused,
+		keyclient.RoleClusterSecret: nil,
+	} {
 		k, _ := node.Key(role)
 		want(t, "deriving from a key of role "+string(role), errOf(k.DeriveKey("hutong/v1/a")), result)
 	}
-	want(t, "decrypting", errOf(key.Decrypt(must(key.Public().Encrypt([]byte{1}, sm2sig.C1C3C2)), sm2sig.C1C3C2)), refused)
+	want(
+		t,
+		"decrypting",
+		errOf(key.Decrypt(must(key.Public().Encrypt([]byte{1}, sm2sig.C1C3C2)), sm2sig.C1C3C2)),
+		refused,
+	)
 
 	_, unseen := h.Key(keyclient.RoleOperator)
 	f := must(keyclient.ParseFile(unseen))
@@ -162,7 +182,11 @@ func TestRolesAreBound(t *testing.T) {
 	want(t, "a key disguised as a secret", errOf(node.Client.Unwrap(f.Marshal())), refused)
 
 	node.Stop()
-	if errOf(keyserver.Open(keyserver.Config{Dir: node.Dir, Passphrase: []byte(keyservertest.Passphrase), Roles: keyclient.AllRoles})) == nil {
+	if errOf(keyserver.Open(keyserver.Config{
+		Dir:        node.Dir,
+		Passphrase: []byte(keyservertest.Passphrase),
+		Roles:      keyclient.AllRoles,
+	})) == nil {
 		t.Error("a node's key server opened with offline roles")
 	}
 }
@@ -211,7 +235,12 @@ func TestCloneNeedsItsRecordOnceItHasServed(t *testing.T) {
 	record := filepath.Join(cfg.Dir, "usage-log")
 	want(t, "Clone", keyserver.Clone(keyservertest.Start(t).Dir, cfg.Dir), nil)
 	s := must(keyserver.Open(cfg))
-	want(t, "moving only keyserver.json to the node", errors.Join(s.ChangePassphrase(cfg.Passphrase), s.Close(), os.RemoveAll(record)), nil)
+	want(
+		t,
+		"moving only keyserver.json to the node",
+		errors.Join(s.ChangePassphrase(cfg.Passphrase), s.Close(), os.RemoveAll(record)),
+		nil,
+	)
 	keyservertest.Serve(t, cfg).Stop()
 	want(t, "deleting", os.RemoveAll(record), nil)
 	want(t, "Open", errOf(keyserver.Open(cfg)), keylog.ErrDamaged)
@@ -223,7 +252,11 @@ func TestMasterFileOfALaterVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = keyserver.Open(keyserver.Config{Dir: dir, Passphrase: []byte(keyservertest.Passphrase), Roles: keyclient.AllRoles})
+	_, err = keyserver.Open(keyserver.Config{
+		Dir:        dir,
+		Passphrase: []byte(keyservertest.Passphrase),
+		Roles:      keyclient.AllRoles,
+	})
 	if !trust.IsNewer(err) {
 		t.Errorf("Open() = %v, want %s", err, trust.UnsupportedVersion)
 	}

@@ -24,7 +24,8 @@ func (s *Server) respond(request frame.Frame, by string) frame.Frame {
 	case errors.Is(err, sm2sig.ErrDecryption):
 		return frame.Frame{Code: frame.BadCiphertext}
 	case errors.As(err, new(keylog.Refusal)):
-		s.cfg.Logger.Warn("the key server refused a request", "operation", request.Code.String(), "by", by, "error", err)
+		s.cfg.Logger.Warn("the key server refused a request",
+			"operation", request.Code.String(), "by", by, "error", err)
 		if errors.As(err, new(policy.Conflict)) {
 			return frame.Frame{Code: frame.DoubleSign, Data: []byte(err.Error())}
 		}

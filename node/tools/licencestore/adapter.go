@@ -15,7 +15,14 @@ func (l *Licence) holders() []query.Holder { return names.Holders(dialect.Holder
 
 func (l *Licence) record() adapter.Licence {
 	name, _ := identifier.ParseName(l.Identifier()) // Add has checked it
-	return adapter.Licence{Identifier: name.Text(), Authority: name.Issuer, Type: name.Type, Holders: l.holders(), Fields: l.Fields, Status: l.status()}
+	return adapter.Licence{
+		Identifier: name.Text(),
+		Authority:  name.Issuer,
+		Type:       name.Type,
+		Holders:    l.holders(),
+		Fields:     l.Fields,
+		Status:     l.status(),
+	}
 }
 
 // Find implements adapter.Adapter. The store has no local numbers.
@@ -41,7 +48,13 @@ func (s answerer) Find(_ context.Context, r adapter.FindRequest) (adapter.Found,
 
 // Copy implements adapter.Adapter.
 func (s answerer) Copy(ctx context.Context, r adapter.CopyRequest) (adapter.File, error) {
-	a := s.Ask(ctx, query.Query{Operation: query.Copy, Identifier: r.Identifier, Purpose: r.Cause, Format: r.Format, Until: r.Until})
+	a := s.Ask(ctx, query.Query{
+		Operation:  query.Copy,
+		Identifier: r.Identifier,
+		Purpose:    r.Cause,
+		Format:     r.Format,
+		Until:      r.Until,
+	})
 	switch a.Outcome {
 	case query.Answered:
 		return adapter.File{File: a.File}, nil

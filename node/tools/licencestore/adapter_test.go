@@ -60,13 +60,23 @@ func TestAdapterAndItsCheck(t *testing.T) {
 			p.Adapter = flawed{Adapter: node, request: func(r *adapter.FindRequest) { r.Identifier = id(1) }}
 		},
 		"holders": func(p *adapter.Probe) {
-			p.Adapter = flawed{Adapter: node, request: func(r *adapter.FindRequest) { r.Holder.Number = strings.TrimSuffix(r.Holder.Number, "X") }}
+			p.Adapter = flawed{
+				Adapter: node,
+				request: func(r *adapter.FindRequest) { r.Holder.Number = strings.TrimSuffix(r.Holder.Number, "X") },
+			}
 		},
 		"unknown-code good-code": func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.Used} },
 		"good-code used-code":    func(p *adapter.Probe) { p.Adapter = flawed{Adapter: node, state: adapter.Unknown} },
 	} {
 		code := must(newCode(admin, id(1), id(2)))
-		p := adapter.Probe{Adapter: node, Stranger: node.WithWrongToken(), Use: use, Sample: must(identifier.ParseName(id(1))), Pattern: "app", Code: []byte(code.Code)}
+		p := adapter.Probe{
+			Adapter:  node,
+			Stranger: node.WithWrongToken(),
+			Use:      use,
+			Sample:   must(identifier.ParseName(id(1))),
+			Pattern:  "app",
+			Code:     []byte(code.Code),
+		}
 		change(&p)
 		var broken []string
 		for _, f := range p.Run(t.Context()) {
@@ -79,7 +89,11 @@ func TestAdapterAndItsCheck(t *testing.T) {
 		}
 	}
 
-	for want, c := range map[string][]string{"another admin.token": {"wrong", id(1)}, "no licence with": {admin, id(9)}, "the same holder": {admin, id(1), id(3)}} {
+	for want, c := range map[string][]string{
+		"another admin.token": {"wrong", id(1)},
+		"no licence with":     {admin, id(9)},
+		"the same holder":     {admin, id(1), id(3)},
+	} {
 		if _, err := newCode(c[0], c[1:]...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("RequestCode = %v, want %q", err, want)
 		}
@@ -88,7 +102,13 @@ func TestAdapterAndItsCheck(t *testing.T) {
 	if _, state := s.codes.spend("old"); state != adapter.Expired {
 		t.Errorf("an old code is %s, want expired", state)
 	}
-	f, err := node.Copy(t.Context(), adapter.CopyRequest{Use: use, Identifier: id(2), Format: "ofd", Cause: "示例", Until: now() + 3600})
+	f, err := node.Copy(t.Context(), adapter.CopyRequest{
+		Use:        use,
+		Identifier: id(2),
+		Format:     "ofd",
+		Cause:      "示例",
+		Until:      now() + 3600,
+	})
 	if err != nil || len(f.File) == 0 {
 		t.Errorf("Copy = %d bytes, %v, want a file", len(f.File), err)
 	}

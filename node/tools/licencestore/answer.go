@@ -39,7 +39,13 @@ func (s answerer) Ask(_ context.Context, q query.Query) query.Answer {
 }
 
 func (s answerer) answer(q *query.Query) (a query.Answer, err error) {
-	if !slices.Contains([]query.Operation{query.Search, query.Status, query.Info, query.Compare, query.Copy}, q.Operation) {
+	if !slices.Contains([]query.Operation{
+		query.Search,
+		query.Status,
+		query.Info,
+		query.Compare,
+		query.Copy,
+	}, q.Operation) {
 		return query.Answer{Outcome: query.NotProvided}, nil
 	}
 	found, err := s.find(q)
@@ -61,7 +67,9 @@ func (s answerer) answer(q *query.Query) (a query.Answer, err error) {
 	case query.Info:
 		a.Status = first.status()
 		a.Fields = first.Fields
-		maps.DeleteFunc(a.Fields, func(name, _ string) bool { return len(q.Wanted) > 0 && !slices.Contains(q.Wanted, name) })
+		maps.DeleteFunc(a.Fields, func(name, _ string) bool {
+			return len(q.Wanted) > 0 && !slices.Contains(q.Wanted, name)
+		})
 	case query.Compare:
 		a.Match = first.compare(q)
 		for _, l := range found {
@@ -87,7 +95,10 @@ func (s *Store) find(q *query.Query) (found []*Licence, err error) {
 	if names.Partial(number) { // it is the key of everybody whose number is masked alike
 		return nil, nil
 	}
-	err = s.scan(s.key(tableHolder, cmp.Or(q.Type, q.Fields[dialect.TypeCode]), names.NumberKey(number)), func(l *Licence) { found = append(found, l) })
+	err = s.scan(
+		s.key(tableHolder, cmp.Or(q.Type, q.Fields[dialect.TypeCode]), names.NumberKey(number)),
+		func(l *Licence) { found = append(found, l) },
+	)
 	return found, err
 }
 
@@ -97,7 +108,8 @@ func (s answerer) copy(l *Licence, q *query.Query) (query.Answer, error) {
 		return len(l.Signer) == len(trust.KeyID{}) && sealer.Copies(trust.KeyID(l.Signer))
 	})
 	if i < 0 {
-		s.log.Warn("cannot make a copy: no --issuer copies the originals of this signer", "type", l.Fields[dialect.TypeCode])
+		s.log.Warn("cannot make a copy: no --issuer copies the originals of this signer",
+			"type", l.Fields[dialect.TypeCode])
 		return query.Answer{Outcome: query.NotProvided}, nil
 	}
 	original, err := s.get(tableFile, l.Identifier())
@@ -106,7 +118,8 @@ func (s answerer) copy(l *Licence, q *query.Query) (query.Answer, error) {
 	}
 	order := copies.Order{Cause: q.Purpose, Format: cmp.Or(q.Format, "ofd"), Now: now(), Until: q.Until}
 	order.Warn = func(g copies.Gaps) {
-		s.log.Warn("a PDF copy lacks something, and says so", "type", l.Fields[dialect.TypeCode], "standIns", g.StandIns, "omitted", g.Omitted, "noCode", g.NoCode)
+		s.log.Warn("a PDF copy lacks something, and says so",
+			"type", l.Fields[dialect.TypeCode], "standIns", g.StandIns, "omitted", g.Omitted, "noCode", g.NoCode)
 	}
 	file, err := copies.Make(original, order, s.sealers[i])
 	switch {

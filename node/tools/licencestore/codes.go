@@ -62,11 +62,15 @@ type liveCode struct {
 // NewCode makes a live code. It returns a trust.Refusal for licences that the store lacks or that have no holder in common.
 func (s *Store) NewCode(r CodeRequest) (Code, error) {
 	if len(r.Identifiers) == 0 || len(r.Identifiers) > maxShown || len(r.Start) > query.MaxText {
-		return Code{}, trust.Refuse(trust.Malformed, "want 1 to %d identifiers, and a start of at most %d bytes", maxShown, query.MaxText)
+		return Code{}, trust.Refuse(trust.Malformed, "want 1 to %d identifiers, and a start of at most %d bytes",
+			maxShown, query.MaxText)
 	}
 	shown, err := s.show(r.Identifiers)
 	if errors.Is(err, ErrNotFound) {
-		return Code{}, trust.Refuse(trust.Malformed, "the store has no licence with this identifier; `hutong store list` prints those that it has")
+		return Code{}, trust.Refuse(
+			trust.Malformed,
+			"the store has no licence with this identifier; `hutong store list` prints those that it has",
+		)
 	} else if err != nil {
 		return Code{}, err
 	}
@@ -164,14 +168,20 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	body, _ := json.Marshal(r) // only strings
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(url, "/")+"/codes", bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(
+		ctx,
+		http.MethodPost,
+		strings.TrimSuffix(url, "/")+"/codes",
+		bytes.NewReader(body),
+	)
 	if err != nil {
 		return code, err
 	}
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 	response, err := outbound.NewTransport(outbound.Config{}).RoundTrip(request) // no proxy or redirect gets the token
 	if err != nil {
-		return code, fmt.Errorf("no store answers at %s; start `hutong store run`, and give its address with --url: %w", url, err)
+		return code, fmt.Errorf("no store answers at %s; start `hutong store run`, and give its address with --url: %w",
+			url, err)
 	}
 	defer response.Body.Close()
 	body, err = io.ReadAll(io.LimitReader(response.Body, 1<<10))
@@ -181,7 +191,8 @@ func RequestCode(ctx context.Context, url, token string, r CodeRequest) (code Co
 	case response.StatusCode == http.StatusUnprocessableEntity:
 		return code, trust.Refuse(trust.Malformed, "%s", bytes.TrimSpace(body))
 	case response.StatusCode != http.StatusOK || cmp.Or(err, strictjson.UnmarshalResponse(body, &code)) != nil:
-		return code, fmt.Errorf("%s gave HTTP status %d and no code; is it the address of `hutong store run`?", url, response.StatusCode)
+		return code, fmt.Errorf("%s gave HTTP status %d and no code; is it the address of `hutong store run`?",
+			url, response.StatusCode)
 	}
 	return code, nil
 }

@@ -23,7 +23,11 @@ import (
 
 // NodeConfig returns a node's settings for the store in dir, which serves at url. dialect is adapter, gbt36906 or certshare.
 func NodeConfig(dir, url, dialect string) []config.Store {
-	prefix := map[string]string{config.AdapterDialect: "/adapter", "gbt36906": "/license/national", "certshare": "/CertShare"}[dialect]
+	prefix := map[string]string{
+		config.AdapterDialect: "/adapter",
+		"gbt36906":            "/license/national",
+		"certshare":           "/CertShare",
+	}[dialect]
 	return []config.Store{{Dialect: dialect, Address: url + prefix, TokenFile: filepath.Join(dir, NodeTokenFile)}}
 }
 

@@ -94,7 +94,10 @@ func Open(dir string, protector keyfile.Protector, sealers ...copies.Sealer) (*S
 	}
 	_, closer, err := s.db.Get(s.marker())
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("checking that %s belongs to the database in %s: %w", keyFile, dir, err), s.Close())
+		return nil, errors.Join(
+			fmt.Errorf("checking that %s belongs to the database in %s: %w", keyFile, dir, err),
+			s.Close(),
+		)
 	}
 	s.protector = protector
 	s.sealers = sealers
@@ -119,7 +122,11 @@ func open(dir string, protector keyfile.Protector, o *pebble.Options) (*Store, e
 		return nil, keydir.Remedy(err, "hutong store init")
 	}
 	valueKey := sm3.HMAC(secret.Bytes(), []byte("hutong store values"))
-	s := &Store{dir: dir, indexKey: sm3.HMAC(secret.Bytes(), []byte("hutong store keys")), cipher: sm4.New([sm4.KeySize]byte(valueKey[:]))}
+	s := &Store{
+		dir:      dir,
+		indexKey: sm3.HMAC(secret.Bytes(), []byte("hutong store keys")),
+		cipher:   sm4.New([sm4.KeySize]byte(valueKey[:])),
+	}
 	o.Logger = quiet{pebble.DefaultLogger}
 	o.FormatMajorVersion = pebbledb.Format
 	if s.db, err = pebble.Open(filepath.Join(dir, databaseDir), o); err != nil {
@@ -227,7 +234,10 @@ func (s *Store) licence(identifier string) (*Licence, error) {
 func (s *Store) Each(visit func(*Licence)) error { return s.scan([]byte{tableLicence}, visit) }
 
 func (s *Store) scan(prefix []byte, visit func(*Licence)) (err error) {
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: slices.Concat(prefix, slices.Repeat([]byte{0xff}, 33))})
+	it, err := s.db.NewIter(&pebble.IterOptions{
+		LowerBound: prefix,
+		UpperBound: slices.Concat(prefix, slices.Repeat([]byte{0xff}, 33)),
+	})
 	if err != nil {
 		return err
 	}

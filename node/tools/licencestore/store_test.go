@@ -42,12 +42,29 @@ func id(serial int) string {
 
 func sealed(metadata ...string) ofdbuild.Files {
 	certificate := issuer.Certificate.Raw
-	info := ofdbuild.SealInfo{Version: 4, Name: "章", Signers: [][]byte{certificate}, Created: now(), From: now(), Until: now() + trusttest.Day}
-	return must(ofdbuild.Document(metadata...).Seal(must(ofdbuild.Sign(info.DER(), issuer.Key, certificate)), issuer.Key, certificate, now()))
+	info := ofdbuild.SealInfo{
+		Version: 4,
+		Name:    "章",
+		Signers: [][]byte{certificate},
+		Created: now(),
+		From:    now(),
+		Until:   now() + trusttest.Day,
+	}
+	return must(ofdbuild.Document(metadata...).Seal(
+		must(ofdbuild.Sign(info.DER(), issuer.Key, certificate)),
+		issuer.Key,
+		certificate,
+		now(),
+	))
 }
 
 func original(serial int, holder, until string) []byte {
-	return must(sealed("ZZBS", id(serial), "证照名称", "示例证", "持证主体", name, "CZZTDM", holder, "证照有效期截止日期", until).Zip())
+	return must(
+		sealed(
+			"ZZBS", id(serial), "证照名称", "示例证", "持证主体", name, "CZZTDM", holder, "证照有效期截止日期",
+			until,
+		).Zip(),
+	)
 }
 
 func create(t *testing.T) *Store {
@@ -67,7 +84,8 @@ func TestBothDialects(t *testing.T) {
 	must(s.Add(original(3, "3", "长期")))
 	must(s.Add(original(7, "990000199001010017", "长期")))
 	must(s.Add(original(5, "990000********001X", "长期")))
-	must(s.Add(must(sealed("ZZBS", id(6), "CZZTDM", "330106600101234", "CZZTDMLXDM", "099").Zip()))) // a shop's registration number
+	// a shop's registration number
+	must(s.Add(must(sealed("ZZBS", id(6), "CZZTDM", "330106600101234", "CZZTDMLXDM", "099").Zip())))
 	if err := s.db.Set(s.key(tableLicence, id(3)), []byte("damaged"), nil); err != nil {
 		t.Fatal(err)
 	}
@@ -80,20 +98,68 @@ func TestBothDialects(t *testing.T) {
 			q    query.Query
 			want string
 		}{
-			{query.Query{Operation: query.Search, Holder: query.Holder{Number: strings.ToLower(number), NumberType: "111"}}, "answered"},
+			{
+				query.Query{
+					Operation: query.Search,
+					Holder:    query.Holder{Number: strings.ToLower(number), NumberType: "111"},
+				},
+				"answered",
+			},
 			{query.Query{Operation: query.Search, Holder: query.Holder{Number: "9", NumberType: "111"}}, "not-found"},
-			{query.Query{Operation: query.Search, Holder: query.Holder{Name: "示例\u200b甲", Number: "11010519491231002Ｘ"}}, "answered"},
-			{query.Query{Operation: query.Compare, Identifier: id(4), Fields: fields{"CZZT": "示例 甲", "CZZTDM": "11010519491231002X"}}, "same active"},
+			{
+				query.Query{
+					Operation: query.Search,
+					Holder:    query.Holder{Name: "示例\u200b甲", Number: "11010519491231002Ｘ"},
+				},
+				"answered",
+			},
+			{
+				query.Query{
+					Operation:  query.Compare,
+					Identifier: id(4),
+					Fields:     fields{"CZZT": "示例 甲", "CZZTDM": "11010519491231002X"},
+				},
+				"same active",
+			},
 			{query.Query{Operation: query.Search, Holder: query.Holder{Number: "990000********001X"}}, "not-found"},
-			{query.Query{Operation: query.Search, Holder: query.Holder{Number: "330106600101234", NumberType: "099"}}, "answered"},
-			{query.Query{Operation: query.Search, Holder: query.Holder{Number: names.NumberKey("330106600101234")}}, "not-found"},
-			{query.Query{Operation: query.Search, Holder: query.Holder{Number: "990000900101001", NumberType: "099"}}, "not-found"},
+			{
+				query.Query{
+					Operation: query.Search,
+					Holder:    query.Holder{Number: "330106600101234", NumberType: "099"},
+				},
+				"answered",
+			},
+			{
+				query.Query{Operation: query.Search, Holder: query.Holder{Number: names.NumberKey("330106600101234")}},
+				"not-found",
+			},
+			{
+				query.Query{
+					Operation: query.Search,
+					Holder:    query.Holder{Number: "990000900101001", NumberType: "099"},
+				},
+				"not-found",
+			},
 			{query.Query{Operation: query.Status, Identifier: id(1)}, "answered active"},
 			{query.Query{Operation: query.Status, Identifier: id(2)}, "answered expired"},
 			{query.Query{Operation: query.Status, Identifier: id(3)}, "try-later"},
 			{query.Query{Operation: query.Info, Identifier: id(9)}, "not-found"},
-			{query.Query{Operation: query.Compare, Identifier: id(1), Fields: fields{"certificateExpiringDate": "2099-12-31"}}, "same active"},
-			{query.Query{Operation: query.Compare, Identifier: id(1), Fields: fields{"certificateHolderName": "示例乙"}}, "different"},
+			{
+				query.Query{
+					Operation:  query.Compare,
+					Identifier: id(1),
+					Fields:     fields{"certificateExpiringDate": "2099-12-31"},
+				},
+				"same active",
+			},
+			{
+				query.Query{
+					Operation:  query.Compare,
+					Identifier: id(1),
+					Fields:     fields{"certificateHolderName": "示例乙"},
+				},
+				"different",
+			},
 			{query.Query{Operation: query.Compare, Identifier: id(1), Fields: fields{"colour": "red"}}, "cannot-tell"},
 			{query.Query{Operation: query.Copy, Identifier: id(1), Format: "ofd"}, "answered"},
 			{query.Query{Operation: query.Copy, Identifier: id(1), Format: "pdf"}, "answered"},
@@ -132,13 +198,21 @@ func TestTokensAndUploads(t *testing.T) {
 		{"/licences", AdminTokenFile, make([]byte, MaxFile+1), "more than"},
 		{"/licences", AdminTokenFile, must(sealed("持证主体", name).Zip()), "no valid identifier"},
 		{"/licences", AdminTokenFile, must(sealed("ZZBS", id(1), "持证主体", "甲", "CZZT", "乙").Zip()), "two values"},
-		{"/licences", AdminTokenFile, must(sealed("ZZBS", id(1)).With(ofdbuild.PageFile, []byte("<a/>")).Zip()), "broken"},
+		{
+			"/licences",
+			AdminTokenFile,
+			must(sealed("ZZBS", id(1)).With(ofdbuild.PageFile, []byte("<a/>")).Zip()),
+			"broken",
+		},
 		{"/license/national/queryinfo", AdminTokenFile, query, "未获得授权"},
 		{"/license/national/queryinfo", NodeTokenFile, query, name},
 	} {
 		r := httptest.NewRequest("POST", c.path, bytes.NewReader(c.body))
 		w := httptest.NewRecorder()
-		r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(must(os.ReadFile(filepath.Join(s.dir, c.token))))))
+		r.Header.Set(
+			"Authorization",
+			"Bearer "+strings.TrimSpace(string(must(os.ReadFile(filepath.Join(s.dir, c.token))))),
+		)
 		handler.ServeHTTP(w, r)
 		if !strings.Contains(w.Body.String(), c.want) {
 			t.Errorf("%s with %s = %.200s, want %s", c.path, c.token, w.Body, c.want)
@@ -148,7 +222,12 @@ func TestTokensAndUploads(t *testing.T) {
 
 func TestChangesSurviveARestart(t *testing.T) {
 	s := create(t)
-	for _, file := range [][]byte{original(1, "before", "长期"), original(1, number, "长期"), original(2, number, "长期"), original(3, number, "长期")} {
+	for _, file := range [][]byte{
+		original(1, "before", "长期"),
+		original(1, number, "长期"),
+		original(2, number, "长期"),
+		original(3, number, "长期"),
+	} {
 		must(s.Add(file))
 	}
 	if err := errors.Join(s.Remove(id(2)), s.Close()); err != nil {

@@ -31,9 +31,12 @@ type Config struct {
 	Login    map[string]string `json:"login"`
 	Operator map[string]string `json:"operator"`
 
-	Types       map[string]string `json:"types"`                 // the type code of each license_item_code that is served
-	Authorities map[string]string `json:"authorities,omitempty"` // the credit code of each issue_org_code that is not one
-	CodeStart   string            `json:"codeStart,omitzero"`    // what precedes the auth_code in a scanned code
+	// the type code of each license_item_code that is served
+	Types map[string]string `json:"types"`
+	// the credit code of each issue_org_code that is not one
+	Authorities map[string]string `json:"authorities,omitempty"`
+	// what precedes the auth_code in a scanned code
+	CodeStart string `json:"codeStart,omitzero"`
 }
 
 // An Adapter implements adapter.Adapter.
@@ -49,7 +52,9 @@ func New(cfg Config) (*Adapter, error) {
 	case config.BaseURL(cfg.Address) == nil:
 		return nil, errors.New("address: want an http or https address without user or query")
 	case config.InClear(cfg.Address) && !cfg.PlainHTTP:
-		return nil, errors.New("http would send personal data in clear; use https, or set plainHTTP on a protected network")
+		return nil, errors.New(
+			"http would send personal data in clear; use https, or set plainHTTP on a protected network",
+		)
 	case len(cfg.Login) == 0 || len(cfg.Operator) == 0 || len(cfg.Types) == 0:
 		return nil, errors.New("want login, operator and types")
 	}
@@ -71,7 +76,8 @@ func (a *Adapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.Foun
 		return found, err
 	}
 	for _, record := range records {
-		if r.LocalNumber != "" && !strings.EqualFold(strings.TrimSpace(record.Code), r.LocalNumber) { // so none would not mean "not found"
+		// so none would not mean "not found"
+		if r.LocalNumber != "" && !strings.EqualFold(strings.TrimSpace(record.Code), r.LocalNumber) {
 			return found, unusable("license_code")
 		}
 		if a.cfg.Types[record.Item] != r.Type {
@@ -81,7 +87,8 @@ func (a *Adapter) Find(ctx context.Context, r adapter.FindRequest) (adapter.Foun
 		if err != nil {
 			return found, err
 		}
-		if (r.Authority == "" || r.Authority == l.Authority) && l.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Different {
+		if (r.Authority == "" || r.Authority == l.Authority) &&
+			l.HeldBy(query.Holder{Number: r.Holder.Number, NumberType: r.Holder.NumberType}) != query.Different {
 			found.Licences = append(found.Licences, l)
 		}
 	}

@@ -59,7 +59,13 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Query().Get("access_token") != s.token:
 		fail("access_token 已过期")
 	case path == "license/get_license":
-		message := map[string]string{"good": "", "old": "用证码已过期", "none": "用证码不存在", "other": "系统错误", "a-token": "用证码 a-token 不存在"}[r.URL.Query().Get("auth_code")]
+		message := map[string]string{
+			"good":    "",
+			"old":     "用证码已过期",
+			"none":    "用证码不存在",
+			"other":   "系统错误",
+			"a-token": "用证码 a-token 不存在",
+		}[r.URL.Query().Get("auth_code")]
 		if message != "" {
 			fail(message)
 		} else {
@@ -67,7 +73,8 @@ func (s *standIn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	case in["service_item_code"] != "M1" || in["biz_num"] != "C1" || in["operator"] == nil:
 		fail("参数错误")
-	case in["page_index"] == 1.0 && (in["license_code"] == localNumber || in["identity_number"] == number || in["identity_number"] == "E1"):
+	case in["page_index"] == 1.0 &&
+		(in["license_code"] == localNumber || in["identity_number"] == number || in["identity_number"] == "E1"):
 		out["data"] = []any{s.licence}
 		out["total_count"] = max(1, s.total)
 	default:
@@ -139,7 +146,13 @@ func TestRecords(t *testing.T) {
 
 func TestFindByHolder(t *testing.T) {
 	s, a := start(t)
-	for holder, want := range map[query.Holder]int{{Number: number}: 1, {Number: "E1", NumberType: "20"}: 1, {Number: "E1"}: 1, {Number: "E1", NumberType: "111"}: 0, {Number: "9"}: 0} {
+	for holder, want := range map[query.Holder]int{
+		{Number: number}:                  1,
+		{Number: "E1", NumberType: "20"}:  1,
+		{Number: "E1"}:                    1,
+		{Number: "E1", NumberType: "111"}: 0,
+		{Number: "9"}:                     0,
+	} {
 		found, err := a.Find(t.Context(), adapter.FindRequest{Use: use, Type: kind, Holder: holder})
 		if err != nil || len(found.Licences) != want {
 			t.Errorf("Find(%v) = %v, %v, want %d licences", holder, found, err, want)
@@ -153,7 +166,14 @@ func TestFindByHolder(t *testing.T) {
 
 func TestResolve(t *testing.T) {
 	_, a := start(t)
-	for code, want := range map[string]adapter.State{"gd:good": adapter.Good, "gd:old": adapter.Expired, "gd:none": adapter.Unknown, "good": adapter.Unknown, "gd:other": "", "gd:a-token": adapter.Unknown} {
+	for code, want := range map[string]adapter.State{
+		"gd:good":    adapter.Good,
+		"gd:old":     adapter.Expired,
+		"gd:none":    adapter.Unknown,
+		"good":       adapter.Unknown,
+		"gd:other":   "",
+		"gd:a-token": adapter.Unknown,
+	} {
 		r, err := a.Resolve(t.Context(), adapter.ResolveRequest{Code: []byte(code)})
 		if r.State != want || (err != nil) != (want == "") {
 			t.Errorf("Resolve(%s) = %s, %v, want %q", code, r.State, err, want)

@@ -34,7 +34,11 @@ type record struct {
 
 // licence translates a record. It has an identifier only if the record's fields state one.
 func (a *Adapter) licence(r record) (l adapter.Licence, err error) {
-	l = adapter.Licence{LocalNumber: strings.TrimSpace(r.Code), Type: a.cfg.Types[r.Item], Authority: cmp.Or(a.cfg.Authorities[r.Issuer], r.Issuer)}
+	l = adapter.Licence{
+		LocalNumber: strings.TrimSpace(r.Code),
+		Type:        a.cfg.Types[r.Item],
+		Authority:   cmp.Or(a.cfg.Authorities[r.Issuer], r.Issuer),
+	}
 	if l.Type == "" || l.LocalNumber == "" {
 		return l, unusable("license_code, license_item_code")
 	}
@@ -102,7 +106,11 @@ func (r *record) holders() (all []query.Holder, _ error) {
 	}
 	for i := range numbers {
 		kind := strings.TrimSpace(types[min(i, len(types)-1)])
-		all = append(all, query.Holder{Name: strings.TrimSpace(names[i]), Number: strings.TrimSpace(numbers[i]), NumberType: cmp.Or(numberTypes[kind], kind)})
+		all = append(all, query.Holder{
+			Name:       strings.TrimSpace(names[i]),
+			Number:     strings.TrimSpace(numbers[i]),
+			NumberType: cmp.Or(numberTypes[kind], kind),
+		})
 	}
 	return all, nil
 }

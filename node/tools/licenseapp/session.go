@@ -128,7 +128,12 @@ func (a *Adapter) send(ctx context.Context, path string, query url.Values, body 
 		method = http.MethodPost
 		content, _ = json.Marshal(body) // only strings and numbers
 	}
-	request, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(a.cfg.Address, "/")+"/"+path, bytes.NewReader(content))
+	request, err := http.NewRequestWithContext(
+		ctx,
+		method,
+		strings.TrimSuffix(a.cfg.Address, "/")+"/"+path,
+		bytes.NewReader(content),
+	)
 	if err != nil {
 		return e, err
 	}

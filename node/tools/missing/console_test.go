@@ -11,7 +11,9 @@ import (
 var (
 	pairCall = regexp.MustCompile(`\bt\(`)
 	// bareText matches an element or button whose text is a plain string.
-	bareText = regexp.MustCompile(`\b(h\("(p|h\d|b|a|th|td|span|label|summary)\b[^"]*", |button\()["\x60]([^"\x60$]*\p{Han}|[A-Z][a-z]+ )`)
+	bareText = regexp.MustCompile(
+		`\b(h\("(p|h\d|b|a|th|td|span|label|summary)\b[^"]*", |button\()["\x60]([^"\x60$]*\p{Han}|[A-Z][a-z]+ )`,
+	)
 	element  = regexp.MustCompile(`<\w[^<>]*>[^<>]*\p{Han}[^<>]*`)
 	han      = regexp.MustCompile(`\p{Han}`)
 	sentence = regexp.MustCompile(`[a-z]{2} [a-z]{2}`)
@@ -36,7 +38,14 @@ func TestConsoleHasBothLanguages(t *testing.T) {
 			t.Errorf("%s: one language only: %s", name, text)
 		}
 	}
-	for _, bad := range []string{`t("节点")`, `t("no leader", "no leader")`, `t("节点", "节点")`, `h("p", "节点")`, `button("Sign in")`, `<p>节点</p>`} {
+	for _, bad := range []string{
+		`t("节点")`,
+		`t("no leader", "no leader")`,
+		`t("节点", "节点")`,
+		`h("p", "节点")`,
+		`button("Sign in")`,
+		`<p>节点</p>`,
+	} {
 		if len(oneLanguage(bad)) == 0 {
 			t.Errorf("oneLanguage(%s) finds nothing", bad)
 		}

@@ -19,18 +19,26 @@ type text struct{ key, place string }
 
 var (
 	// forDevelopers matches directories and files that no operator reads.
-	forDevelopers = regexp.MustCompile(`(^|/)(testdata|\w+test|testbed|missing|costly|freeports|i18n|boltdb|pdfdraw|zstd)$|_test\.go$|/(openapi|metrics|draw/svg|fonts/subset)\.go$`)
+	forDevelopers = regexp.MustCompile(
+		`(^|/)(testdata|\w+test|testbed|missing|costly|freeports|i18n|boltdb|pdfdraw|zstd)$|_test\.go$|/(openapi|metrics|draw/svg|fonts/subset)\.go$`,
+	)
 	// forMachines matches functions whose arguments are not shown to people.
-	forMachines = regexp.MustCompile(`^(panic|regexp\.\w+|prometheus\.\w+|(strings|bytes)\.(Has|Cut|Trim|Contains|Index)\w*|\[\]byte|.*\.Header(\(\))?\.\w+)$`)
-	bilingual   = regexp.MustCompile(`^(define|warn|\w+\.finding)$`) // they take both languages
-	logs        = regexp.MustCompile(`(?i)log(ger)?(\(\))?\.(Debug|Info|Warn|Error|Log)(Context)?$`)
-	prints      = regexp.MustCompile(`^(fmt\.(Errorf|Fprint\w*)|(errors|phrase)\.New|i18n\.Sentence|(cli\.)?Emitf|.*\.(Printf|Header|Field))$`)
-	flags       = regexp.MustCompile(`(Flags\(\)|^flags)\.\w+$|[a-z]Flag$`)
+	forMachines = regexp.MustCompile(
+		`^(panic|regexp\.\w+|prometheus\.\w+|(strings|bytes)\.(Has|Cut|Trim|Contains|Index)\w*|\[\]byte|.*\.Header(\(\))?\.\w+)$`,
+	)
+	bilingual = regexp.MustCompile(`^(define|warn|\w+\.finding)$`) // they take both languages
+	logs      = regexp.MustCompile(`(?i)log(ger)?(\(\))?\.(Debug|Info|Warn|Error|Log)(Context)?$`)
+	prints    = regexp.MustCompile(
+		`^(fmt\.(Errorf|Fprint\w*)|(errors|phrase)\.New|i18n\.Sentence|(cli\.)?Emitf|.*\.(Printf|Header|Field))$`,
+	)
+	flags = regexp.MustCompile(`(Flags\(\)|^flags)\.\w+$|[a-z]Flag$`)
 
 	verbs    = regexp.MustCompile(`%[-+#0-9.\[\]]*[a-zA-Z]`)
 	word     = regexp.MustCompile(`(^|[ (])([A-Za-z][a-z']+|[A-Z]{5,}:)($|[ ,:;)]|\.$)`)
-	notProse = regexp.MustCompile(`^[<{#]|^hutong [a-z -]+( CODE)? --|^hutong(:|( [a-z]+){0,2})$|^[a-z]+ --dir DIR|="|^(GET|POST|PUT|DELETE) /\S*$`)
-	chinese  = regexp.MustCompile(`^[^A-Za-z]*\p{Han}`)
+	notProse = regexp.MustCompile(
+		`^[<{#]|^hutong [a-z -]+( CODE)? --|^hutong(:|( [a-z]+){0,2})$|^[a-z]+ --dir DIR|="|^(GET|POST|PUT|DELETE) /\S*$`,
+	)
+	chinese = regexp.MustCompile(`^[^A-Za-z]*\p{Han}`)
 )
 
 // extract returns the English texts in the Go files under dirs. A text is a string with a word and a space, or a single word that is

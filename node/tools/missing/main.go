@@ -16,7 +16,10 @@ import (
 )
 
 // program lists the directories whose texts need Chinese.
-var program = []string{"cmd/hutong", "cmd/internal/cli", "cmd/internal/admin", "cmd/internal/profile", "node", "consensus", "federation", "trust"}
+var program = []string{
+	"cmd/hutong", "cmd/internal/cli", "cmd/internal/admin", "cmd/internal/profile", "node", "consensus",
+	"federation", "trust",
+}
 
 func main() {
 	dirs := os.Args[1:]

@@ -50,7 +50,11 @@ func TestAnswer(t *testing.T) {
 		{"other ends, empty ones", "abc\r\n\r\n\n", "1 3 false\n2 0 false\n3 0 false\n"},
 		{"the longest", long + "\r\n" + long + "\n" + long, "1 65536 false\n2 65536 false\n3 65536 false\n"},
 		{"too long", "a\n" + long + "x\nb\n" + long + "xyz", "1 1 false\n2 0 true\n3 1 false\n4 0 true\n"},
-		{"endless", "a\n" + strings.Repeat("x", MaxSkipped+2*bufferSize) + "\nb\n", "1 1 false\n2 end " + ErrEndless.Error() + "\n"},
+		{
+			"endless",
+			"a\n" + strings.Repeat("x", MaxSkipped+2*bufferSize) + "\nb\n",
+			"1 1 false\n2 end " + ErrEndless.Error() + "\n",
+		},
 	} {
 		var out bytes.Buffer
 		if err := Process(t.Context(), strings.NewReader(c.in), &out, &echo{}); err != nil || out.String() != c.want {

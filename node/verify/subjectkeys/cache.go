@@ -122,7 +122,8 @@ func (c *Cache) load(digest trust.Digest) error {
 	if errors.Is(err, sm2sig.ErrUnavailable) {
 		return err
 	} else if err != nil {
-		c.cfg.Logger.Warn("a stored subject key cannot be read and is fetched again", "file", filepath.Base(c.path(digest)), "error", err)
+		c.cfg.Logger.Warn("a stored subject key cannot be read and is fetched again",
+			"file", filepath.Base(c.path(digest)), "error", err)
 		key = nil
 	}
 	c.mu.Lock()
@@ -223,7 +224,8 @@ func (c *Cache) fetchAll(ctx context.Context, from Source, code trust.Province, 
 				err = c.keep(digest, key)
 			}
 			if err != nil && ctx.Err() == nil {
-				c.cfg.Logger.Debug("a subject key cannot be fetched yet", "province", code, "digest", digest.Short(), "error", err)
+				c.cfg.Logger.Debug("a subject key cannot be fetched yet",
+					"province", code, "digest", digest.Short(), "error", err)
 			}
 			return nil
 		})

@@ -67,7 +67,11 @@ func (b *beliefs) name(keys ...*statuslog.SubjectKey) {
 	p := &registry.Province{Code: there, List: (&list.Evaluated{Document: &list.Document{List: l}}).Indexed()}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.view = registry.New(registry.View{Own: here, National: &national.Document{}, Provinces: map[trust.Province]*registry.Province{there: p, here: {Code: here}}})
+	b.view = registry.New(registry.View{
+		Own:       here,
+		National:  &national.Document{},
+		Provinces: map[trust.Province]*registry.Province{there: p, here: {Code: here}},
+	})
 	if b.changed != nil {
 		close(b.changed)
 	}
@@ -240,10 +244,17 @@ func TestStallingProvince(t *testing.T) {
 		b.name(one, key(2), key(3), key(4), key(5))
 		stalled := &registry.Province{Code: slow, List: b.view.Provinces[there].List}
 		b.name(one)
-		both := registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{slow: stalled, there: b.view.Provinces[there]}})
+		both := registry.New(registry.View{
+			Provinces: map[trust.Province]*registry.Province{slow: stalled, there: b.view.Provinces[there]},
+		})
 		b.view = registry.New(registry.View{Provinces: map[trust.Province]*registry.Province{slow: stalled}})
 		s := &source{gives: map[trust.Digest]*statuslog.SubjectKey{one.Digest(): one}}
-		k, stop := running(t, Config{Dir: t.TempDir(), Protector: keyfile.Under("p"), Registry: b, Logger: slog.New(slog.DiscardHandler)}, stalling{s})
+		k, stop := running(t, Config{
+			Dir:       t.TempDir(),
+			Protector: keyfile.Under("p"),
+			Registry:  b,
+			Logger:    slog.New(slog.DiscardHandler),
+		}, stalling{s})
 		later(time.Second)
 		b.mu.Lock()
 		b.view = both

@@ -54,8 +54,15 @@ func TestRestore(t *testing.T) {
 		der  []byte
 		want int
 	}{
-		{nil, 0}, {[]byte{0x30}, 0}, {[]byte{4, 2, 1}, 0}, {[]byte{0x30, 2, 1}, 4}, {[]byte{0x30, 0x80}, 2}, {[]byte{0x30, 0x82, 1}, 0},
-		{[]byte{0x30, 0x82, 1, 2, 3}, 262}, {[]byte{0x30, 0x84, 1, 2, 3, 4}, 0}, {[]byte{0x30, 0xff, 1, 2, 3, 4}, 0},
+		{nil, 0},
+		{[]byte{0x30}, 0},
+		{[]byte{4, 2, 1}, 0},
+		{[]byte{0x30, 2, 1}, 4},
+		{[]byte{0x30, 0x80}, 2},
+		{[]byte{0x30, 0x82, 1}, 0},
+		{[]byte{0x30, 0x82, 1, 2, 3}, 262},
+		{[]byte{0x30, 0x84, 1, 2, 3, 4}, 0},
+		{[]byte{0x30, 0xff, 1, 2, 3, 4}, 0},
 	} {
 		if got := declaredSize(c.der); got != c.want {
 			t.Errorf("announced(%x) = %d, want %d", c.der, got, c.want)

@@ -50,7 +50,8 @@ func (c *Content) hasDigest(a digests.Algorithm, want []byte, signer *certs.Cert
 	if !a.Accepted() || len(want) != a.Size() {
 		return false
 	}
-	return bytes.Equal(c.sum(a), want) || (a == digests.SM3 && signer != nil && signer.SM2Key() != nil && c.hasSumAfter(signer.SM2Key().Z(), want))
+	return bytes.Equal(c.sum(a), want) ||
+		(a == digests.SM3 && signer != nil && signer.SM2Key() != nil && c.hasSumAfter(signer.SM2Key().Z(), want))
 }
 
 // hasSumAfter reports whether want is SM3(z ‖ content).

@@ -26,18 +26,32 @@ type Defect string
 
 // The defects that are tolerated and reported.
 const (
-	RawSignature      Defect = "raw-signature"       // r ‖ s in 64 bytes instead of a SEQUENCE
-	SignatureIntegers Defect = "signature-integers"  // r or s lacks its sign byte or has leading zeros
-	BitsTrimmed       Defect = "bits-trimmed"        // a BIT STRING marks trailing zero bits as unused or drops zero bytes
-	BitsCounted       Defect = "bits-counted"        // a BIT STRING has its byte count in place of the number of unused bits
-	IssuerRewritten   Defect = "issuer-rewritten"    // a signed message re-encodes the issuer name (order or string types)
-	AlgorithmTypo     Defect = "algorithm-typo"      // 1.2.156.10197.501 instead of …1.501
-	HeaderUnusual     Defect = "header-unusual"      // the header ID is not "ES", or its version does not match the form
-	TimeWithoutZone   Defect = "time-without-zone"   // read as UTC+8
-	TimeAsText        Defect = "time-as-text"        // text inside the BIT STRING of a v1 signature
-	TimeStampUnproved Defect = "time-stamp-unproved" // a time stamp proves nothing: it is in a seal, in toSign, or unparsable
-	TimeKindUnusual   Defect = "time-kind-unusual"   // UTCTime instead of GeneralizedTime, or the reverse, in its tag or its digits
-	ListTypeUnusual   Defect = "list-type-unusual"   // certListType does not say what the seal's list of signers contains
-	NotDER            Defect = "not-der"             // a signed message has indefinite or padded lengths, or a string in pieces
-	StrayDigest       Defect = "stray-digest"        // digestAlgorithms names an algorithm that the signer did not use
+	// r ‖ s in 64 bytes instead of a SEQUENCE
+	RawSignature Defect = "raw-signature"
+	// r or s lacks its sign byte or has leading zeros
+	SignatureIntegers Defect = "signature-integers"
+	// a BIT STRING marks trailing zero bits as unused or drops zero bytes
+	BitsTrimmed Defect = "bits-trimmed"
+	// a BIT STRING has its byte count in place of the number of unused bits
+	BitsCounted Defect = "bits-counted"
+	// a signed message re-encodes the issuer name (order or string types)
+	IssuerRewritten Defect = "issuer-rewritten"
+	// 1.2.156.10197.501 instead of …1.501
+	AlgorithmTypo Defect = "algorithm-typo"
+	// the header ID is not "ES", or its version does not match the form
+	HeaderUnusual Defect = "header-unusual"
+	// read as UTC+8
+	TimeWithoutZone Defect = "time-without-zone"
+	// text inside the BIT STRING of a v1 signature
+	TimeAsText Defect = "time-as-text"
+	// a time stamp proves nothing: it is in a seal, in toSign, or unparsable
+	TimeStampUnproved Defect = "time-stamp-unproved"
+	// UTCTime instead of GeneralizedTime, or the reverse, in its tag or its digits
+	TimeKindUnusual Defect = "time-kind-unusual"
+	// certListType does not say what the seal's list of signers contains
+	ListTypeUnusual Defect = "list-type-unusual"
+	// a signed message has indefinite or padded lengths, or a string in pieces
+	NotDER Defect = "not-der"
+	// digestAlgorithms names an algorithm that the signer did not use
+	StrayDigest Defect = "stray-digest"
 )

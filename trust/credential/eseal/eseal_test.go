@@ -75,8 +75,16 @@ func TestParseSealRejects(t *testing.T) {
 			e[0], e[1] = e[1], e[0]
 			return e
 		}), false},
-		{"more after extDatas", info(func(e [][]byte) [][]byte { return append(e, []byte{0x30, 0}, []byte{5, 0}) }), false},
-		{"a string where extDatas belong", info(func(e [][]byte) [][]byte { return append(e, []byte{0x0c, 0}) }), false},
+		{
+			"more after extDatas",
+			info(func(e [][]byte) [][]byte { return append(e, []byte{0x30, 0}, []byte{5, 0}) }),
+			false,
+		},
+		{
+			"a string where extDatas belong",
+			info(func(e [][]byte) [][]byte { return append(e, []byte{0x0c, 0}) }),
+			false,
+		},
 		{"header version 6", makeSeal(ofdtest.Seal{Version: 6}), false},
 		{"info is no SEQUENCE", makeSeal(ofdtest.Seal{Version: 4, Info: []byte{4, 0}}), false},
 		{"too many extensions", makeSeal(ofdtest.Seal{Version: 4, Extensions: 257}), true},
@@ -139,17 +147,27 @@ func TestParseValueRejects(t *testing.T) {
 			content = good[2+n-0x80:]
 		}
 		for name, der := range map[string][]byte{
-			"an indefinite length":       append(append([]byte{0x30, 0x80}, content...), 0, 0),
-			"a length of five bytes":     append([]byte{0x30, 0x85, 0, 0, 0, 0, byte(len(content))}, content...),
-			"a length of eight bytes":    append([]byte{0x30, 0x88, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}, content...),
-			"a length beyond the end":    append([]byte{0x30, 0x84, 0x7f, 0xff, 0xff, 0xff}, content...),
-			"a length not the shortest":  append([]byte{0x30, 0x84, 0, 0, byte(len(content) >> 8), byte(len(content))}, content...),
+			"an indefinite length":   append(append([]byte{0x30, 0x80}, content...), 0, 0),
+			"a length of five bytes": append([]byte{0x30, 0x85, 0, 0, 0, 0, byte(len(content))}, content...),
+			"a length of eight bytes": append([]byte{
+				0x30, 0x88, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
+			}, content...),
+			"a length beyond the end": append([]byte{0x30, 0x84, 0x7f, 0xff, 0xff, 0xff}, content...),
+			"a length not the shortest": append([]byte{
+				0x30,
+				0x84,
+				0,
+				0,
+				byte(len(content) >> 8),
+				byte(len(content)),
+			}, content...),
 			"a constructed octet string": append([]byte{0x24, 0x80}, content...),
 		} {
 			ber := form == ofdtest.Message && (name == "an indefinite length" || name == "a length not the shortest")
 			v, err := eseal.ParseValue(der)
 			if (err == nil) != ber || (ber && !slices.Contains(v.Defects(), eseal.NotDER)) {
-				t.Errorf("ParseValue(a %s value with %s) = %v, want it accepted with a defect: %v", form, name, err, ber)
+				t.Errorf("ParseValue(a %s value with %s) = %v, want it accepted with a defect: %v",
+					form, name, err, ber)
 			}
 		}
 		for n := range good {
@@ -195,8 +213,12 @@ func TestSignatureValues(t *testing.T) {
 		defect eseal.Defect
 	}{{der, ""}, {raw, eseal.RawSignature}, {integers(0, 0), eseal.SignatureIntegers}} {
 		v, err := eseal.ParseValue(c.value)
-		if err != nil || !good(c.value) || (c.defect == "") != (len(v.Defects()) == 0) || (c.defect != "" && !slices.Contains(v.Defects(), c.defect)) {
-			t.Errorf("a value of %d bytes verifies: %v (%v), want it to, with defect %q", len(c.value), good(c.value), err, c.defect)
+		if err != nil ||
+			!good(c.value) ||
+			(c.defect == "") != (len(v.Defects()) == 0) ||
+			(c.defect != "" && !slices.Contains(v.Defects(), c.defect)) {
+			t.Errorf("a value of %d bytes verifies: %v (%v), want it to, with defect %q",
+				len(c.value), good(c.value), err, c.defect)
 		}
 	}
 	if !good(integers()) {
@@ -257,7 +279,10 @@ func TestParseTimeText(t *testing.T) {
 			t.Errorf("ParseTimeText(%q) = %v, %v, want %s", text, got, ok, want)
 		}
 	}
-	for _, text := range []string{"", "now", "20201331000000Z", "20200230000000", "2020072313090", "20200723250000Z", "20200723130907.Z", "20200723130907ZZ"} {
+	for _, text := range []string{
+		"", "now", "20201331000000Z", "20200230000000", "2020072313090", "20200723250000Z", "20200723130907.Z",
+		"20200723130907ZZ",
+	} {
 		if got, _, ok := eseal.ParseTimeText(text); ok {
 			t.Errorf("ParseTimeText(%q) = %v, want it rejected", text, got)
 		}
@@ -272,7 +297,13 @@ func corpus(f *testing.F) *ofdtest.Authority {
 			v.TimeStamp = nil
 		}
 		if n := map[string]int{ofdtest.V1: 1, ofdtest.V4: 4, ofdtest.V5: 5}[form]; n > 0 {
-			v.Seal = ofdtest.Seal{Version: n, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}, Digests: n == 5, Extensions: 1}.Make(f)
+			v.Seal = ofdtest.Seal{
+				Version:    n,
+				Maker:      a.Maker,
+				Signers:    [][]byte{a.Signer.Certificate.Raw},
+				Digests:    n == 5,
+				Extensions: 1,
+			}.Make(f)
 			f.Add(v.Seal)
 		}
 		f.Add(v.Make(f, []byte("data")))
@@ -325,7 +356,9 @@ func FuzzParseMessage(f *testing.F) {
 			return
 		}
 		m.IsSigner(a.Signer.Certificate)
-		if (&eseal.Value{Message: m}).CheckContent(eseal.NewContent(nil, []byte("data")), nil) == nil && (&eseal.Value{Message: m}).CheckContent(eseal.NewContent(nil, []byte("other")), nil) == nil && m.Content != nil {
+		if (&eseal.Value{Message: m}).CheckContent(eseal.NewContent(nil, []byte("data")), nil) == nil &&
+			(&eseal.Value{Message: m}).CheckContent(eseal.NewContent(nil, []byte("other")), nil) == nil &&
+			m.Content != nil {
 			t.Error("one content is two")
 		}
 	})

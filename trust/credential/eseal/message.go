@@ -57,7 +57,8 @@ func readMessage(r reader) *Message {
 	wrapped := r.enter(tag(0), "content of the signed message")
 	r.end("signed message")
 	data := r.openBER(wrapped.rest, "SignedData")
-	if version := data.integer("SignedData version"); version != 1 && version != 3 && version != 4 { // time stamps use 3 and 4
+	// time stamps use 3 and 4
+	if version := data.integer("SignedData version"); version != 1 && version != 3 && version != 4 {
 		r.malformed("SignedData version, want 1, 3 or 4")
 	}
 	announced := data.enter(asn1.SET, "digestAlgorithms").apart()

@@ -178,7 +178,10 @@ const (
 // text reads a string of any type that vendors use. It decodes UTF-8, UTF-16 (in a BMPString) and GB 18030. Other bytes are returned
 // unchanged, because no decision depends on them.
 func (r *reader) text(what string) string {
-	for _, t := range []asn1.Tag{asn1.IA5String, asn1.UTF8String, asn1.PrintableString, visibleString, asn1.T61String, generalString, bmpString} {
+	for _, t := range []asn1.Tag{
+		asn1.IA5String, asn1.UTF8String, asn1.PrintableString, visibleString, asn1.T61String, generalString,
+		bmpString,
+	} {
 		if !r.peek(t) {
 			continue
 		}

@@ -130,7 +130,10 @@ func (s *Seal) readSigners(r reader, listType int) {
 		case r.peek(asn1.SEQUENCE):
 			kind = 2
 			entry := r.sequence("certDigestList entry")
-			s.SignerDigests = append(s.SignerDigests, SignerDigest{entry.text("digest type"), entry.octets("digest value")})
+			s.SignerDigests = append(s.SignerDigests, SignerDigest{
+				entry.text("digest type"),
+				entry.octets("digest value"),
+			})
 			entry.end("certDigestList entry")
 		default:
 			s.Signers = append(s.Signers, r.octets("certList entry"))

@@ -43,7 +43,8 @@ func ParseTimeStamp(der []byte) (*TimeStamp, error) {
 	} else if len(s.imprint) != s.digest.Size() {
 		r.malformed("messageImprint of %d bytes, want %d", len(s.imprint), s.digest.Size())
 	}
-	for _, t := range []asn1.Tag{asn1.SEQUENCE, asn1.BOOLEAN, asn1.INTEGER, tag(0), tag(1)} { // accuracy, ordering, nonce, tsa, extensions
+	// accuracy, ordering, nonce, tsa, extensions
+	for _, t := range []asn1.Tag{asn1.SEQUENCE, asn1.BOOLEAN, asn1.INTEGER, tag(0), tag(1)} {
 		r.optional(t, "TSTInfo after genTime")
 	}
 	r.end("TSTInfo")

@@ -10,10 +10,14 @@ import (
 )
 
 // dateText matches a date with an optional time of day and zone. It has both separators or eight digits, because 2026-12 is no day.
-var dateText = regexp.MustCompile(`^(\d{4})([-/.年]\d{1,2}[-/.月]\d{1,2}|\d{4})日?(?:[ T]?(\d{1,2}):?(\d{2})(?::?(\d{2}))?(?:\.\d+)? ?(Z|[+-]\d{2}(?::?\d{2})?)?)?$`)
+var dateText = regexp.MustCompile(
+	`^(\d{4})([-/.年]\d{1,2}[-/.月]\d{1,2}|\d{4})日?(?:[ T]?(\d{1,2}):?(\d{2})(?::?(\d{2}))?(?:\.\d+)? ?(Z|[+-]\d{2}(?::?\d{2})?)?)?$`,
+)
 
 // noDate matches the days that databases write for "no date" and for "no end", with any time of day. Other old dates count as written.
-var noDate = regexp.MustCompile(`^(0000\D?0?0\D?0?0|(0001|1753|1900|1970)(0101|\D0?1\D0?1)|(1899|1969)\D?12\D?3[01]|10000-01-01)(\d{6})?(\D|$)`)
+var noDate = regexp.MustCompile(
+	`^(0000\D?0?0\D?0?0|(0001|1753|1900|1970)(0101|\D0?1\D0?1)|(1899|1969)\D?12\D?3[01]|10000-01-01)(\d{6})?(\D|$)`,
+)
 
 // Start parses the date or time at which a licence begins. A date stands for its first second. zone applies to a text without one; for
 // a licence it is trust.China. The time is zero if the text states none: it is Empty, a word such as 长期, a database's placeholder, or
@@ -46,7 +50,8 @@ func parse(text string, zone *time.Location, f Field) (trust.Time, bool) {
 	if len(day) == 1 {
 		day = []string{day[0][:2], day[0][2:]}
 	}
-	written := parts[1] + "-" + day[0] + "-" + day[1] + " " + cmp.Or(parts[3], "0") + ":" + cmp.Or(parts[4], "00") + ":" + cmp.Or(parts[5], "00")
+	written := parts[1] + "-" + day[0] + "-" + day[1] + " " + cmp.Or(parts[3], "0") + ":" + cmp.Or(parts[4], "00") +
+		":" + cmp.Or(parts[5], "00")
 	t, err := time.ParseInLocation("2006-1-2 15:04:05", written, zone)
 	switch offset := strings.ReplaceAll(parts[6], ":", ""); {
 	case err != nil || t.Year() == 9999:

@@ -50,12 +50,24 @@ var names = [...][]string{
 	AuthorityName:  {"certificateIssuingAuthorityName", "证照颁发机构", "zzbfjg", "证照颁发机构名称"},
 	AuthorityCode:  {"certificateIssuingAuthorityCode", "证照颁发机构代码", "zzbfjgdm"},
 	Issued:         {"certificateIssuedDate", "证照颁发日期", "zzbfrq"},
-	From:           {"certificateEffectiveDate", "证照有效期起始日期", "zzyxqqsrq", "有效期起始日期", "有效期自", "有效期起", "有效起始日期"},
-	Until:          {"certificateExpiringDate", "证照有效期截止日期", "zzyxqjzrq", "有效期截止日期", "有效期至", "有效期止", "有效截止日期", "有效期限至"},
-	CopyCause:      {"certificateCopyCause", "加注件制作事由", "jzjzzsy"},
-	CopyUntil:      {"certificateCopyExpiringTime", "加注件有效期截止时间", "jzjyxqjzsj", "加注件有效期截止日期", "加注件有效期截止"},
-	PersonName:     {"name", "姓名", "xm", "持证人"},
-	PersonNumber:   {"idNumber", "公民身份号码", "gmsfhm", "身份证号", "身份证号码", "证件号码"},
+	From: {
+		"certificateEffectiveDate", "证照有效期起始日期", "zzyxqqsrq", "有效期起始日期", "有效期自", "有效期起",
+		"有效起始日期",
+	},
+	Until: {
+		"certificateExpiringDate", "证照有效期截止日期", "zzyxqjzrq", "有效期截止日期", "有效期至", "有效期止",
+		"有效截止日期", "有效期限至",
+	},
+	CopyCause: {"certificateCopyCause", "加注件制作事由", "jzjzzsy"},
+	CopyUntil: {
+		"certificateCopyExpiringTime",
+		"加注件有效期截止时间",
+		"jzjyxqjzsj",
+		"加注件有效期截止日期",
+		"加注件有效期截止",
+	},
+	PersonName:   {"name", "姓名", "xm", "持证人"},
+	PersonNumber: {"idNumber", "公民身份号码", "gmsfhm", "身份证号", "身份证号码", "证件号码"},
 }
 
 var byName = func() map[string]Field {

@@ -57,7 +57,10 @@ func namesEntryFile(s string) bool {
 	for rest, found := s, true; found; {
 		var before string
 		before, rest, found = strings.Cut(rest, ".")
-		if len(before) >= 3 && len(rest) >= 3 && strings.EqualFold(before[len(before)-3:], "ofd") && strings.EqualFold(rest[:3], "xml") {
+		if len(before) >= 3 &&
+			len(rest) >= 3 &&
+			strings.EqualFold(before[len(before)-3:], "ofd") &&
+			strings.EqualFold(rest[:3], "xml") {
 			return true
 		}
 	}
@@ -68,7 +71,8 @@ func namesEntryFile(s string) bool {
 // ones: a viewer could show the archive itself as a document, and a genuine file inside must not vouch for that.
 func extract(file string, entry *zip.File, b *budget.Budget) (string, error) {
 	if entry.UncompressedSize64 > ofd.MaxPackage {
-		return "", trust.Refuse(trust.TooLarge, "the OFD file in the archive has %d bytes, want at most %d", entry.UncompressedSize64, ofd.MaxPackage)
+		return "", trust.Refuse(trust.TooLarge, "the OFD file in the archive has %d bytes, want at most %d",
+			entry.UncompressedSize64, ofd.MaxPackage)
 	}
 	if err := b.Take(int(entry.UncompressedSize64), budget.Byte); err != nil {
 		return "", err
@@ -92,7 +96,8 @@ func extract(file string, entry *zip.File, b *budget.Budget) (string, error) {
 		return "", ofd.ErrMethod
 	}
 	data, err := io.ReadAll(io.LimitReader(content, int64(entry.UncompressedSize64)+1))
-	if namesEntryFile(file[end-int64(compressed.Len()) : end]) { // some vendors leave a checksum or padding after the stream
+	// some vendors leave a checksum or padding after the stream
+	if namesEntryFile(file[end-int64(compressed.Len()) : end]) {
 		return "", errOFD
 	}
 	if err != nil || uint64(len(data)) != entry.UncompressedSize64 || crc32.ChecksumIEEE(data) != entry.CRC32 {

@@ -16,7 +16,9 @@ func TestArchiveCompressionMethod(t *testing.T) {
 	for _, method := range []uint16{zip.Deflate, deflate64} {
 		var file strings.Builder
 		w := zip.NewWriter(&file)
-		w.RegisterCompressor(method, func(w io.Writer) (io.WriteCloser, error) { return flate.NewWriter(w, flate.BestSpeed) })
+		w.RegisterCompressor(method, func(w io.Writer) (io.WriteCloser, error) {
+			return flate.NewWriter(w, flate.BestSpeed)
+		})
 		if _, err := w.CreateHeader(&zip.FileHeader{Name: "a.ofd", Method: method}); err != nil {
 			t.Fatal(err)
 		}

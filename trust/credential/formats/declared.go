@@ -44,8 +44,14 @@ func (r reader) checkKind(text string) error {
 	}
 	switch {
 	case !matches && !isBase64(trimmed):
-		return credential.NotCredential("a web page, or another kind of file than its name or media type says (网页，或与名称、媒体类型不符的文件)")
-	case r.as != AsZip && !r.inside && !isPDF && strings.Contains(text[:min(len(text), pdfHead)], pdfMagic) && IsFile(text):
+		return credential.NotCredential(
+			"a web page, or another kind of file than its name or media type says (网页，或与名称、媒体类型不符的文件)",
+		)
+	case r.as != AsZip &&
+		!r.inside &&
+		!isPDF &&
+		strings.Contains(text[:min(len(text), pdfHead)], pdfMagic) &&
+		IsFile(text):
 		return errPDFInside
 	}
 	return nil
@@ -54,7 +60,8 @@ func (r reader) checkKind(text string) error {
 // unwrap parses the credential that open extracts from a wrapper of the given kind.
 func (r reader) unwrap(kind string, open func() (string, error)) (*credential.Credential, error) {
 	if r.as != kind && !r.inside {
-		return nil, credential.NotCredential(fmt.Sprintf("%s; send the credential in it, or declare as=%s", wrappers[kind], kind))
+		return nil, credential.NotCredential(fmt.Sprintf("%s; send the credential in it, or declare as=%s",
+			wrappers[kind], kind))
 	}
 	text, err := open()
 	if err != nil {

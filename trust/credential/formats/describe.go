@@ -30,8 +30,12 @@ var officeDirs = []struct {
 
 // Errors for a file that other programs may open as another document.
 const (
-	errPDFInside  = credential.NotCredential("an archive or another file with a PDF inside; check the PDF by itself (含有 PDF 的压缩包或其他文件，请取出 PDF 单独核验)")
-	errArchiveToo = credential.NotCredential("a file with an archive inside, which other programs may open instead (内含压缩包的文件，其他软件可能打开其中的压缩包)")
+	errPDFInside = credential.NotCredential(
+		"an archive or another file with a PDF inside; check the PDF by itself (含有 PDF 的压缩包或其他文件，请取出 PDF 单独核验)",
+	)
+	errArchiveToo = credential.NotCredential(
+		"a file with an archive inside, which other programs may open instead (内含压缩包的文件，其他软件可能打开其中的压缩包)",
+	)
 )
 
 // describeArchive describes an archive that contains no OFD file.
@@ -43,7 +47,9 @@ func describeArchive(archive *zip.Reader) credential.NotCredential {
 			}
 		}
 	}
-	if slices.ContainsFunc(archive.File, func(entry *zip.File) bool { return strings.EqualFold(path.Ext(entry.Name), ".pdf") }) {
+	if slices.ContainsFunc(archive.File, func(entry *zip.File) bool {
+		return strings.EqualFold(path.Ext(entry.Name), ".pdf")
+	}) {
 		return errPDFInside
 	}
 	return "a zip archive without an OFD file (没有 OFD 文件的压缩包)"

@@ -18,7 +18,13 @@ func readScan(scanned string) (*credential.Credential, error) {
 		return nil, credential.Receipt(text)
 	}
 	c, err := readText(text)
-	if err == nil || text == "" || len(scanned) > maxForeign || wrapped(text) || isJSON(text) || containsCredential(text) || describeFile(text) != nil {
+	if err == nil ||
+		text == "" ||
+		len(scanned) > maxForeign ||
+		wrapped(text) ||
+		isJSON(text) ||
+		containsCredential(text) ||
+		describeFile(text) != nil {
 		return c, err
 	}
 	if MediaType(text) != UnknownType { // any byte of a binary code may count

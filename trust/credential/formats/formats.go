@@ -51,7 +51,9 @@ func MediaType(text string) string {
 	switch {
 	case len(text) > 3 && text[3] == ':': // a code's prefix
 		return TextType
-	case strings.ContainsFunc(text, func(r rune) bool { return r == utf8.RuneError || (r < ' ' && r != '\t' && r != '\r' && r != '\n') }):
+	case strings.ContainsFunc(text, func(r rune) bool {
+		return r == utf8.RuneError || (r < ' ' && r != '\t' && r != '\r' && r != '\n')
+	}):
 		return UnknownType
 	}
 	return TextType
@@ -60,7 +62,10 @@ func MediaType(text string) string {
 // IsFile reports whether text is a file or may wrap one. Such input can be large and needs memory in proportion. IsFile is false for QR
 // texts.
 func IsFile(text string) bool {
-	return strings.HasPrefix(text, zipMagic) || strings.HasPrefix(text, pdfMagic) || photo.Kind(text) != "" || wrapped(strings.TrimFunc(text, blank))
+	return strings.HasPrefix(text, zipMagic) ||
+		strings.HasPrefix(text, pdfMagic) ||
+		photo.Kind(text) != "" ||
+		wrapped(strings.TrimFunc(text, blank))
 }
 
 // Read is ReadAs without a declared kind of file.
@@ -103,7 +108,8 @@ func (r reader) read(text string) (*credential.Credential, error) {
 		return r.readArchive(text)
 	}
 	if strings.HasPrefix(text, pdfMagic) {
-		return pdf.Read(bytesOf(text), r.b) // an archive among its bytes does not change its format, or it would hide a revocation
+		// an archive among its bytes does not change its format, or it would hide a revocation
+		return pdf.Read(bytesOf(text), r.b)
 	}
 	if containsZip(text) {
 		return nil, errArchiveToo
@@ -143,7 +149,9 @@ func readImage(image []byte, b *budget.Budget) (string, error) {
 // containsZip reports whether file has the three records of a zip archive (APPNOTE.TXT, 4.3.6). Other programs open an archive despite
 // bytes before and after it, and would show a different document. Fewer than one in ten million photos has all three by chance.
 func containsZip(file string) bool {
-	return strings.Contains(file, "PK\x05\x06") && strings.Contains(file, "PK\x01\x02") && strings.Contains(file, zipMagic)
+	return strings.Contains(file, "PK\x05\x06") &&
+		strings.Contains(file, "PK\x01\x02") &&
+		strings.Contains(file, zipMagic)
 }
 
 // readArchive parses an OFD file. If the archive is not an OFD file itself, it looks for one inside.

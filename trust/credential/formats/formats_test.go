@@ -45,7 +45,9 @@ func TestReadOthers(t *testing.T) {
 	if _, err := Read(string(ofdtest.Document().Zip(t)), nil); !errors.Is(err, credential.ErrUnsigned) {
 		t.Errorf("Read of an unsigned OFD = %v, want %v", err, credential.ErrUnsigned)
 	}
-	attached := pdftest.Document().Update(pdfbuild.Objects{30: pdfbuild.Stream("/Type/EmbeddedFile", archive(t, "a.txt", "x"))})
+	attached := pdftest.Document().Update(pdfbuild.Objects{
+		30: pdfbuild.Stream("/Type/EmbeddedFile", archive(t, "a.txt", "x")),
+	})
 	if _, err := Read(string(attached.Data), nil); !errors.Is(err, credential.ErrUnsigned) {
 		t.Errorf("Read of an unsigned PDF with an attached archive = %v, want %v", err, credential.ErrUnsigned)
 	}

@@ -20,7 +20,8 @@ type Detection struct {
 // Detect looks for QR codes in a JPEG frame, as Read does. A frame that exhausts b has none. Refusals: TooLarge, Malformed.
 func Detect(frame []byte, b *budget.Budget) (Detection, error) {
 	if len(frame) > MaxFrame {
-		return Detection{}, trust.Refuse(trust.TooLarge, "the frame has %d bytes, want at most %d", len(frame), MaxFrame)
+		return Detection{}, trust.Refuse(trust.TooLarge, "the frame has %d bytes, want at most %d",
+			len(frame), MaxFrame)
 	}
 	if photo.Kind(frame) != photo.JPEG {
 		return Detection{}, trust.Refuse(trust.Malformed, "the frame is not JPEG")

@@ -22,7 +22,8 @@ func isMail(text string) bool {
 		return false
 	}
 	header, _, _ := strings.Cut(strings.ReplaceAll(text[:min(len(text), 64<<10)], "\r\n", "\n"), "\n\n")
-	return strings.Contains(strings.ToLower(header), "\nmime-version:") || (len(header) > 13 && strings.EqualFold(header[:13], "mime-version:"))
+	return strings.Contains(strings.ToLower(header), "\nmime-version:") ||
+		(len(header) > 13 && strings.EqualFold(header[:13], "mime-version:"))
 }
 
 // inMail returns the only OFD file attached to an e-mail, directly or in an archive.

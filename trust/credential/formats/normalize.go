@@ -27,8 +27,10 @@ func normalize(text string) string {
 
 // What a scanner puts before the text. Chinese input methods turn ] into 】, \ into 、 and the rest into full-width forms.
 var (
-	symbology  = regexp.MustCompile(`^[\]］】][A-Za-zＡ-Ｚａ-ｚ][0-9A-Za-z０-９Ａ-Ｚａ-ｚ]`) // ISO/IEC 15424, such as ]Q1
-	leadingECI = regexp.MustCompile(`^[\\＼、][0-9０-９]{6}`)                        // the code's character set, such as \000026
+	// ISO/IEC 15424, such as ]Q1
+	symbology = regexp.MustCompile(`^[\]］】][A-Za-zＡ-Ｚａ-ｚ][0-9A-Za-z０-９Ａ-Ｚａ-ｚ]`)
+	// the code's character set, such as \000026
+	leadingECI = regexp.MustCompile(`^[\\＼、][0-9０-９]{6}`)
 	eciEscape  = regexp.MustCompile(`\\(?:[0-9]{6}|(\\))`)
 )
 

@@ -14,5 +14,6 @@ func IsReceipt(text string) bool {
 		return true
 	}
 	return isJSON(text) && len(text) <= maxReceipt &&
-		(strings.Contains(text, `"application/vnd.hutong.receipt+json"`) || strings.Contains(text, `"application/vnd.hutong.batch-receipt+json"`))
+		(strings.Contains(text, `"application/vnd.hutong.receipt+json"`) ||
+			strings.Contains(text, `"application/vnd.hutong.batch-receipt+json"`))
 }

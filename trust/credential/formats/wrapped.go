@@ -23,7 +23,12 @@ func wrapped(text string) bool {
 // readWrapped unwraps and parses a credential.
 func (r reader) readWrapped(text string) (*credential.Credential, error) {
 	c, err := r.readInner(text)
-	if err == nil || r.b.Err() != nil || isJSON(text) || !isBase64(text) || !strings.Contains(text, " ") || strings.Contains(text, "+") {
+	if err == nil ||
+		r.b.Err() != nil ||
+		isJSON(text) ||
+		!isBase64(text) ||
+		!strings.Contains(text, " ") ||
+		strings.Contains(text, "+") {
 		return c, err
 	}
 	// Form decoding turns each unescaped + into a space.
@@ -32,7 +37,10 @@ func (r reader) readWrapped(text string) (*credential.Credential, error) {
 		return nil, err
 	}
 	if fixed != nil {
-		fixed.Defects = append(fixed.Defects, credential.Defect{Code: DefectBlanks, Detail: "the base64 has spaces in place of +, probably from a form that did not escape it"})
+		fixed.Defects = append(fixed.Defects, credential.Defect{
+			Code:   DefectBlanks,
+			Detail: "the base64 has spaces in place of +, probably from a form that did not escape it",
+		})
 	}
 	return fixed, other
 }
@@ -158,7 +166,10 @@ func isCredential(text string) bool {
 // isBase64 reports whether text starts like the base64 of a known file type or a QR text.
 func isBase64(text string) bool {
 	head := decodePrefix(text)
-	return strings.HasPrefix(head, zipMagic) || photo.Kind(head) != "" || describeFile(head) != nil || strings.HasPrefix(head, "HT1:")
+	return strings.HasPrefix(head, zipMagic) ||
+		photo.Kind(head) != "" ||
+		describeFile(head) != nil ||
+		strings.HasPrefix(head, "HT1:")
 }
 
 // decodePrefix decodes the start of a base64 text. It returns "" if the text is not base64.

@@ -75,10 +75,16 @@ func mime76(s string) string {
 
 func email(attachments ...string) string {
 	var b strings.Builder
-	b.WriteString("From: a@example.org\r\nSubject: =?utf-8?B?6K+B54Wn?=\r\nMIME-Version: 1.0\r\nContent-Type: multipart/mixed; boundary=xx\r\n\r\n" +
-		"--xx\r\nContent-Type: text/plain\r\n\r\nHello\r\n")
+	b.WriteString(
+		"From: a@example.org\r\nSubject: =?utf-8?B?6K+B54Wn?=\r\nMIME-Version: 1.0\r\nContent-Type: multipart/mixed; boundary=xx\r\n\r\n" +
+			"--xx\r\nContent-Type: text/plain\r\n\r\nHello\r\n",
+	)
 	for _, a := range attachments {
-		fmt.Fprintf(&b, "--xx\r\nContent-Type: application/octet-stream; name=a.ofd\r\nContent-Transfer-Encoding: base64\r\n\r\n%s", mime76(a))
+		fmt.Fprintf(
+			&b,
+			"--xx\r\nContent-Type: application/octet-stream; name=a.ofd\r\nContent-Transfer-Encoding: base64\r\n\r\n%s",
+			mime76(a),
+		)
 	}
 	return b.String() + "--xx--\r\n"
 }
@@ -116,7 +122,10 @@ func TestReadWrapped(t *testing.T) {
 	for _, c := range []struct{ name, text string }{
 		{"lower case", strings.ToLower(code)},
 		{"a full-width colon", strings.Replace(code, ":", "：", 1)},
-		{"typed with a Chinese input method", strings.NewReplacer(":", "：", "$", "￥", ".", "。", "/", "、").Replace(code)},
+		{
+			"typed with a Chinese input method",
+			strings.NewReplacer(":", "：", "$", "￥", ".", "。", "/", "、").Replace(code),
+		},
 		{"full-width characters", fullWidth},
 		{"copied out of a web page", strings.ReplaceAll(code, " ", "\u00a0")},
 		{"blanks around", "\ufeff \u3000" + code + " \r\n"},
@@ -148,15 +157,18 @@ func TestReadWrapped(t *testing.T) {
 	}
 	portrait := `{"photo":"` + in64(string(picture)) + `","content":"` + in64(file) + `"}`
 	for name, text := range map[string]string{
-		"base64":                             in64(file),
-		"base64 in lines":                    mime76(file),
-		"base64 for addresses":               base64.URLEncoding.EncodeToString([]byte(file)),
-		"a data URL":                         "data:application/ofd;base64," + in64(file),
-		"the answer of a sharing interface":  `{"head":{"status":"0","message":"成功"},"data":{"contentType":"base64","certificateIdentifier":"1.2.156","content":"` + in64(file) + `"}}`,
-		"JSON with a portrait":               portrait,
-		"a zip archive":                      archive(t, "证照/licence.OFD", file, "readme.txt", "x"),
-		"a zip archive made by macOS":        archive(t, "a.ofd", file, "__MACOSX/._a.ofd", "\x00\x05\x16\x07"),
-		"an archive with padded streams":     string(ofdtest.Files{{Name: "a.ofd", Data: []byte(file)}}.ZipWithChecksums(t, 0, 0)),
+		"base64":               in64(file),
+		"base64 in lines":      mime76(file),
+		"base64 for addresses": base64.URLEncoding.EncodeToString([]byte(file)),
+		"a data URL":           "data:application/ofd;base64," + in64(file),
+		"the answer of a sharing interface": `{"head":{"status":"0","message":"成功"},"data":{"contentType":"base64","certificateIdentifier":"1.2.156","content":"` +
+			in64(file) + `"}}`,
+		"JSON with a portrait":        portrait,
+		"a zip archive":               archive(t, "证照/licence.OFD", file, "readme.txt", "x"),
+		"a zip archive made by macOS": archive(t, "a.ofd", file, "__MACOSX/._a.ofd", "\x00\x05\x16\x07"),
+		"an archive with padded streams": string(
+			ofdtest.Files{{Name: "a.ofd", Data: []byte(file)}}.ZipWithChecksums(t, 0, 0),
+		),
 		"an e-mail":                          email(file),
 		"a forwarded e-mail":                 "MIME-Version: 1.0\r\nContent-Type: message/rfc822\r\n\r\n" + email(file),
 		"an archive in an e-mail":            email(archive(t, "a.ofd", file)),
@@ -174,7 +186,9 @@ func TestReadWrapped(t *testing.T) {
 func TestFormEncoded(t *testing.T) {
 	_, file := samples(t)
 	signer := ofdtest.NewAuthority(t, "").Signer
-	sealed := string(ofdtest.Document().Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: signer}}).Zip(t))
+	sealed := string(
+		ofdtest.Document().Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: signer}}).Zip(t),
+	)
 	if !strings.Contains(in64(sealed), "+") || !strings.Contains(in64(file), "+") {
 		t.Fatal("the base64 of the credentials has no +")
 	}
@@ -219,24 +233,49 @@ func TestReadRejects(t *testing.T) {
 		want       error
 		says       string
 	}{
-		{"an image of a code with an OFD file behind it", string(picture) + file, credential.ErrUnknown, "an archive inside"},
+		{
+			"an image of a code with an OFD file behind it",
+			string(picture) + file,
+			credential.ErrUnknown,
+			"an archive inside",
+		},
 		{"the same with a byte more", string(picture) + file + "\n", credential.ErrUnknown, "an archive inside"},
 		{"an e-mail with an OFD file behind it", email(file) + file, credential.ErrUnknown, "an archive inside"},
 		{"a PDF that is an e-mail too", "%PDF-1.7: x\r\n" + email(file), nil, "the PDF has no startxref"},
 		{"an OFD around another, with a relative name", archive(t, "./OFD.xml", "x", "Doc_0/a.ofd", file), nil, ""},
 		{"an OFD around another, in lower case", archive(t, "ofd.xml", "x", "Doc_0/a.ofd", file), nil, ""},
 		{"an OFD around another, in an e-mail", email(archive(t, "/OFD.xml", "x", "Doc_0/a.ofd", file)), nil, ""},
-		{"an OFD by its local header alone", strings.Replace(archive(t, "abc.txt", "x", "a.ofd", file), "abc.txt", "OFD.xml", 1), nil, ""},
+		{
+			"an OFD by its local header alone",
+			strings.Replace(archive(t, "abc.txt", "x", "a.ofd", file), "abc.txt", "OFD.xml", 1),
+			nil,
+			"",
+		},
 		{"an OFD before an archive", file + archive(t, "a.ofd", file), nil, ""},
 		{"nothing", "", credential.ErrUnknown, "nothing"},
 		{"blanks", " \r\n", credential.ErrUnknown, "nothing"},
 		{"a PDF", "%PDF-1.7\n%\xe2\xe3", nil, "the PDF has no startxref"},
 		{"a PDF in base64", in64("%PDF-1.7\n and so on"), nil, "the PDF has no startxref"},
 		{"an address", "https://example.org/a?b=HT1:", credential.ErrUnknown, "a web address"},
-		{"a Word document", archive(t, "[Content_Types].xml", "x", "word/document.xml", "x"), credential.ErrUnknown, "a Word document (Word 文档)"},
-		{"an Excel document in base64", in64(archive(t, "[Content_Types].xml", "x", "xl/workbook.xml", "x")), credential.ErrUnknown, "an Excel document (Excel 表格)"},
+		{
+			"a Word document",
+			archive(t, "[Content_Types].xml", "x", "word/document.xml", "x"),
+			credential.ErrUnknown,
+			"a Word document (Word 文档)",
+		},
+		{
+			"an Excel document in base64",
+			in64(archive(t, "[Content_Types].xml", "x", "xl/workbook.xml", "x")),
+			credential.ErrUnknown,
+			"an Excel document (Excel 表格)",
+		},
 		{"a code after other text", "]Q1x" + code, nil, ""},
-		{"a PDF in an archive", archive(t, "a.pdf", string(pdftest.Document().Data)), credential.ErrUnknown, "check the PDF by itself"},
+		{
+			"a PDF in an archive",
+			archive(t, "a.pdf", string(pdftest.Document().Data)),
+			credential.ErrUnknown,
+			"check the PDF by itself",
+		},
 		{"a barcode", "6901234567892", credential.ErrUnknown, "a number"},
 		{"a page", "<!DOCTYPE html>", credential.ErrUnknown, "a web page"},
 		{"HEIC", "\x00\x00\x00\x24ftypheic\x00\x00\x00\x00", nil, "HEIC"},
@@ -254,7 +293,11 @@ func TestReadRejects(t *testing.T) {
 		{"an OFD file that is an archive of one, too", archive(t, "OFD.xml", "x", "a.ofd", file), nil, ""},
 	} {
 		got, err := readDeclared(c.text, nil)
-		if got != nil || err == nil || errors.Is(err, credential.ErrUnsigned) || (c.want != nil && !errors.Is(err, c.want)) || !strings.Contains(err.Error(), c.says) {
+		if got != nil ||
+			err == nil ||
+			errors.Is(err, credential.ErrUnsigned) ||
+			(c.want != nil && !errors.Is(err, c.want)) ||
+			!strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: Read = %v, %v, want %v %q", c.name, got, err, c.want, c.says)
 		}
 	}

@@ -23,8 +23,11 @@ type vectors struct {
 		Vectors     []struct {
 			ID, Expect, CheckExpected, IssuerProvinceCode, Why string
 			StrictFormat                                       bool
-			Parts                                              *struct{ Root, Type, Issuer, Serial, Version, Check string }
-			Flags                                              []identifier.Defect
+			Parts                                              *struct {
+				Root, Type, Issuer, Serial, Version,
+				Check string
+			}
+			Flags []identifier.Defect
 		}
 	}
 	UnifiedSocialCreditCode struct {
@@ -94,7 +97,10 @@ func TestConformanceLicences(t *testing.T) {
 		if l.Strict() != c.StrictFormat || l.Strict() != strict.MatchString(c.ID) {
 			t.Errorf("ParseLicence(%q).Strict() = %v, want %v", c.ID, l.Strict(), c.StrictFormat)
 		}
-		if l.Type != c.Parts.Type || l.Issuer != c.Parts.Issuer || l.Serial != c.Parts.Serial || string(l.Check) != c.Parts.Check {
+		if l.Type != c.Parts.Type ||
+			l.Issuer != c.Parts.Issuer ||
+			l.Serial != c.Parts.Serial ||
+			string(l.Check) != c.Parts.Check {
 			t.Errorf("ParseLicence(%q) = %#v, want %+v", c.ID, l, c.Parts)
 		}
 		if home, _ := identifier.Home(l.Issuer); string(home) != c.IssuerProvinceCode {
@@ -124,7 +130,8 @@ func TestConformanceCreditCodes(t *testing.T) {
 			t.Errorf("%s.Region() = %s, want %s", c.Code, u.Region(), c.AreaCode)
 		}
 		if u.OrganizationCodeOK() != c.OrgCodeCheckOK || (len(u.Defects()) > 0) != (c.Expect == "valid-flagged") {
-			t.Errorf("%s: organization code right = %v, defects %q, want %v, %s", c.Code, u.OrganizationCodeOK(), u.Defects(), c.OrgCodeCheckOK, c.Expect)
+			t.Errorf("%s: organization code right = %v, defects %q, want %v, %s",
+				c.Code, u.OrganizationCodeOK(), u.Defects(), c.OrgCodeCheckOK, c.Expect)
 		}
 		again, err := identifier.MakeUSCC(c.Code[:2], c.Code[2:8], c.Code[8:16])
 		if c.OrgCodeCheckOK && (err != nil || again != u) {

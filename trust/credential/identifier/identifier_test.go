@@ -49,7 +49,10 @@ func TestParseLicenceRefuses(t *testing.T) {
 		{"1.2.156.3005.2.11100000000013338W0A1.11430000006122244L.20230000403.001.U", identifier.MalformedType},
 		{"1.2.156.3005.2.11100000000013338W011..20230000403.001.U", identifier.MalformedIssuer},
 		{"1.2.156.3005.2.11100000000013338W011.114300-0006122244L.20230000403.001.U", identifier.MalformedIssuer},
-		{"1.2.156.3005.2.11100000000013338W011." + strings.Repeat("1", 33) + ".20230000403.001.U", identifier.MalformedIssuer},
+		{
+			"1.2.156.3005.2.11100000000013338W011." + strings.Repeat("1", 33) + ".20230000403.001.U",
+			identifier.MalformedIssuer,
+		},
 		{"1.2.156.3005.2.11100000000013338W011.11430000006122244L..001.7", identifier.MalformedSerial},
 		{"1.2.156.3005.2.11100000000013338W011.11430000006122244L.2023_0000403.001.U", identifier.SeparatorInSerial},
 		{"1.2.156.3005.2.11100000000013338W011.11430000006122244L.2023-0000403.001.U", identifier.SeparatorInSerial},
@@ -57,14 +60,20 @@ func TestParseLicenceRefuses(t *testing.T) {
 		{"1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000403.00A.E", identifier.MalformedVersion},
 		{"1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000403.001.", identifier.WrongCheckCharacter},
 		{"1.2.156.3005.2.11100000000013338W011.11430000006122244L.20230000403.001.UU", identifier.WrongCheckCharacter},
-		{"1.2.156.3005.2.11100000000013661B006.113700000045046442.209FA4E88F9E4C878F3E9BED2CE7EA49.001.M", identifier.WrongCheckCharacter},
+		{
+			"1.2.156.3005.2.11100000000013661B006.113700000045046442.209FA4E88F9E4C878F3E9BED2CE7EA49.001.M",
+			identifier.WrongCheckCharacter,
+		},
 		{published[0] + strings.Repeat("0", 300), identifier.NotAnIdentifier},
 		// This identifier is in use, but its type and issuer are non-standard.
 		{"1.2.156.3005.2.062301.1101101102.0624_001.001.U", identifier.MalformedType},
 	} {
 		l, defects, err := identifier.ParseLicence(c.s)
 		refused := new(identifier.RefusedError)
-		if !errors.As(err, &refused) || refused.Defect != c.want || !slices.Contains(defects, c.want) || l != (identifier.Licence{}) {
+		if !errors.As(err, &refused) ||
+			refused.Defect != c.want ||
+			!slices.Contains(defects, c.want) ||
+			l != (identifier.Licence{}) {
 			t.Errorf("ParseLicence(%q) = %v with defects %q, want %s", c.s, err, defects, c.want)
 		}
 	}

@@ -20,7 +20,9 @@ type Name struct {
 
 // LocalName returns the text of a local name, without the blanks with which databases pad. It validates nothing; see ParseName.
 func LocalName(kind, issuer, number string) string {
-	return Canonical(localPrefix + strings.TrimSpace(kind) + ":" + strings.TrimSpace(issuer) + ":" + strings.TrimSpace(number))
+	return Canonical(
+		localPrefix + strings.TrimSpace(kind) + ":" + strings.TrimSpace(issuer) + ":" + strings.TrimSpace(number),
+	)
 }
 
 // ParseName parses an identifier or a local name in its Canonical spelling. The error does not quote text.
@@ -35,14 +37,20 @@ func ParseName(text string) (Name, error) {
 	}
 	const alphabet = characters.Digits + characters.Upper
 	p := strings.Split(rest, ":")
-	if len(p) != 3 || len(p[0]) != typeLength || !characters.Only(p[0], alphabet, typeLength) ||
-		(p[1] != "" && !characters.Only(p[1], alphabet, maxIssuer)) || !characters.Only(p[2], alphabet+"-_/", maxSerial) {
+	if len(p) != 3 ||
+		len(p[0]) != typeLength ||
+		!characters.Only(p[0], alphabet, typeLength) ||
+		(p[1] != "" && !characters.Only(p[1], alphabet, maxIssuer)) ||
+		!characters.Only(p[2], alphabet+"-_/", maxSerial) {
 		return Name{}, errLocal
 	}
 	return Name{p[0], p[1], text}, nil
 }
 
-var errLocal = trust.Refuse(trust.Malformed, "identifier: want LOCAL:TYPE:ISSUER:NUMBER with a type code, the issuer's credit code, and 1 to 64 letters, digits or -_/")
+var errLocal = trust.Refuse(
+	trust.Malformed,
+	"identifier: want LOCAL:TYPE:ISSUER:NUMBER with a type code, the issuer's credit code, and 1 to 64 letters, digits or -_/",
+)
 
 // Text returns the name. It may identify a person.
 func (n Name) Text() string { return n.text }

@@ -29,7 +29,9 @@ func Canonical(text string) string {
 // characters. The error does not quote text.
 func Check(text string) error {
 	if rest, marked := strings.CutPrefix(text, Verbatim); marked {
-		if rest == "" || len(rest) > maxLicence || strings.ContainsFunc(rest, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		if rest == "" ||
+			len(rest) > maxLicence ||
+			strings.ContainsFunc(rest, func(r rune) bool { return r <= ' ' || r > '~' }) {
 			return trust.Refuse(trust.Malformed, "identifier: want 1 to %d visible ASCII characters", maxLicence)
 		}
 		return nil
@@ -39,7 +41,11 @@ func Check(text string) error {
 		return errLocal
 	}
 	if refused, ok := err.(*RefusedError); ok {
-		return trust.Refuse(trust.Malformed, "identifier: %s; want a 证照标识 such as %s.TYPE.ISSUER.SERIAL.001.CHECK, not the printed 证照编号", refused.Defect, Root)
+		return trust.Refuse(
+			trust.Malformed,
+			"identifier: %s; want a 证照标识 such as %s.TYPE.ISSUER.SERIAL.001.CHECK, not the printed 证照编号",
+			refused.Defect, Root,
+		)
 	}
 	return nil
 }

@@ -55,7 +55,13 @@ type cachedFile struct {
 }
 
 func newCache(limit int) *cache {
-	return &cache{limit: limit, seed: maphash.MakeSeed(), young: map[fileKey]*cachedFile{}, sighted: map[uint64][]uint64{}, certificates: map[string]*sealcheck.Certificate{}}
+	return &cache{
+		limit:        limit,
+		seed:         maphash.MakeSeed(),
+		young:        map[fileKey]*cachedFile{},
+		sighted:      map[uint64][]uint64{},
+		certificates: map[string]*sealcheck.Certificate{},
+	}
 }
 
 // find returns the cached file for key if match accepts it, or nil.
@@ -173,7 +179,8 @@ func (e *entry) fill(h *header, file []byte) error {
 		if err != nil {
 			return err
 		}
-		if k = sharedCache.find(e.key, func(k *cachedFile) bool { return bytes.Equal(k.data, data) }); k == nil { // compressors differ
+		// compressors differ
+		if k = sharedCache.find(e.key, func(k *cachedFile) bool { return bytes.Equal(k.data, data) }); k == nil {
 			e.data = data
 			if h.method == deflated && !h.tail {
 				e.compressed = compressed

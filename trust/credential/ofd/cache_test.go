@@ -40,7 +40,10 @@ func filler(n int, seed byte) []byte {
 func licence(t *testing.T, a *ofdtest.Authority, holder int) ofdtest.Files {
 	t.Helper()
 	seal := ofdtest.Seal{Version: 4, Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}}
-	return ofdtest.Document("CZZTDM", fmt.Sprint("holder ", holder)).With(fontFile, filler(5000, 0)).With(photoFile, filler(3000, byte(holder))).
+	return ofdtest.Document(
+		"CZZTDM",
+		fmt.Sprint("holder ", holder),
+	).With(fontFile, filler(5000, 0)).With(photoFile, filler(3000, byte(holder))).
 		Sign(t, ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: seal.Make(t)}})
 }
 
@@ -89,8 +92,12 @@ func TestCacheSharedParts(t *testing.T) {
 		}
 		signer := a.Signer.Certificate
 		maker := a.Maker.Certificate
-		if m.certificate(signer.Raw) == nil || m.certificate(maker.Raw) == nil || len(m.certificates) != 2 || c.Signer != m.certificate(signer.Raw).Certificate {
-			t.Errorf("%s: %d certificates are known, want those of signer and maker, and the document's to be one", name, len(m.certificates))
+		if m.certificate(signer.Raw) == nil ||
+			m.certificate(maker.Raw) == nil ||
+			len(m.certificates) != 2 ||
+			c.Signer != m.certificate(signer.Raw).Certificate {
+			t.Errorf("%s: %d certificates are known, want those of signer and maker, and the document's to be one",
+				name, len(m.certificates))
 		}
 	}
 }
@@ -137,7 +144,10 @@ func TestCacheIsBounded(t *testing.T) {
 	right := func(*cachedFile) bool { return true }
 	for n := range maxCertificates + 10 {
 		for holder := range holdersNeeded {
-			m.observeCertificate(&sealcheck.Certificate{Certificate: &certs.Certificate{Raw: fmt.Append(nil, n)}}, fmt.Sprint(holder))
+			m.observeCertificate(
+				&sealcheck.Certificate{Certificate: &certs.Certificate{Raw: fmt.Append(nil, n)}},
+				fmt.Sprint(holder),
+			)
 		}
 	}
 	if n := len(m.certificates); n == 0 || n > maxCertificates {

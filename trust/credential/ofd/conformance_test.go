@@ -156,7 +156,8 @@ func TestConformanceOFDFiles(t *testing.T) {
 			for i := range f.Signatures {
 				compare(t, &r.Signatures[i], &f.Signatures[i])
 			}
-			if (f.Verdict == "unsigned" && r.Outcome() == sealcheck.Passed) || (f.Verdict == "tampered" && r.Outcome() == sealcheck.Passed) {
+			if (f.Verdict == "unsigned" && r.Outcome() == sealcheck.Passed) ||
+				(f.Verdict == "tampered" && r.Outcome() == sealcheck.Passed) {
 				t.Errorf("Outcome() = %v for a file that is %s", r.Outcome(), f.Verdict)
 			}
 		})
@@ -213,7 +214,8 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 			return // no expected result
 		}
 		if outcome, checked := got.Step(step); (checked && outcome == sealcheck.Passed) != *want {
-			t.Errorf("signature %s: step %s = %v (checked %v), want passed %v; checks %v", got.ID, step, outcome, checked, *want, got.Checks)
+			t.Errorf("signature %s: step %s = %v (checked %v), want passed %v; checks %v",
+				got.ID, step, outcome, checked, *want, got.Checks)
 		}
 	}
 	is("id", got.ID, want.ID)
@@ -250,7 +252,8 @@ func compare(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 func compareReferences(t *testing.T, got *ofd.Signature, want *sampleSignature) {
 	t.Helper()
 	if len(got.Covered) != want.References.Match || got.Missing != len(want.References.Missing) {
-		t.Errorf("signature %s: %d references match, %d are missing, want %d and %d", got.ID, len(got.Covered), got.Missing, want.References.Match, len(want.References.Missing))
+		t.Errorf("signature %s: %d references match, %d are missing, want %d and %d",
+			got.ID, len(got.Covered), got.Missing, want.References.Match, len(want.References.Missing))
 	}
 	slices.Sort(got.Altered)
 	slices.Sort(want.References.Mismatched)
@@ -283,9 +286,15 @@ func compareSeal(t *testing.T, got *eseal.Seal, want *sampleSeal) {
 	}
 	from, _, _ := eseal.ParseTimeText(want.From)
 	until, _, _ := eseal.ParseTimeText(want.Until)
-	if got.HeaderVersion != want.HeaderVersion || got.ID != want.ID || got.Name != want.Name || got.From != from || got.Until != until {
-		t.Errorf("seal = version %d, id %s, %s to %s; want %d, %s, %s to %s", got.HeaderVersion, got.ID, got.From, got.Until,
-			want.HeaderVersion, want.ID, from, until)
+	if got.HeaderVersion != want.HeaderVersion ||
+		got.ID != want.ID ||
+		got.Name != want.Name ||
+		got.From != from ||
+		got.Until != until {
+		t.Errorf(
+			"seal = version %d, id %s, %s to %s; want %d, %s, %s to %s",
+			got.HeaderVersion, got.ID, got.From, got.Until, want.HeaderVersion, want.ID, from, until,
+		)
 	}
 	var signers []string
 	for _, der := range got.Signers {
@@ -339,7 +348,8 @@ func TestConformanceOFDSeals(t *testing.T) {
 			t.Errorf("%s: VerifyMaker = %v, want %v", want.File, got, want.Seal.Valid)
 		}
 		if want.MadeInTime != nil && maker.InForce(s.Created) != *want.MadeInTime {
-			t.Errorf("%s: made while the maker's certificate was in force = %v, want %v", want.File, !*want.MadeInTime, *want.MadeInTime)
+			t.Errorf("%s: made while the maker's certificate was in force = %v, want %v",
+				want.File, !*want.MadeInTime, *want.MadeInTime)
 		}
 	}
 }
@@ -374,7 +384,8 @@ func TestConformanceOFDStrictChain(t *testing.T) {
 			checked++
 			_, err := certs.NewPool([]*certs.Certificate{root}, nil).Path(s.Signer, certs.PathOptions{}, nil)
 			if err == nil || !s.Signer.VerifiesUnder(root) {
-				t.Errorf("%s, signature %s: Path = %v, want none under a CA without keyCertSign whose key fits", f.File, s.ID, err)
+				t.Errorf("%s, signature %s: Path = %v, want none under a CA without keyCertSign whose key fits",
+					f.File, s.ID, err)
 			}
 		}
 	}

@@ -57,7 +57,10 @@ func TestSharedHeaders(t *testing.T) {
 	file = append(bytes.Clone(file[:at]), bytes.Repeat(one, entries)...)
 	file = append(file, "PK\x05\x06\x00\x00\x00\x00"...)
 	file = binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint16(file, entries), entries)
-	file = binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(file, uint32(entries*len(one))), uint32(at))
+	file = binary.LittleEndian.AppendUint32(
+		binary.LittleEndian.AppendUint32(file, uint32(entries*len(one))),
+		uint32(at),
+	)
 	file = append(file, 0, 0)
 	b := budget.New(budget.Second, nil)
 	_, err := ofd.Open(file, b)

@@ -106,7 +106,8 @@ func (r *contents) issuer() int {
 
 // signedAgain reports whether the given signature covers everything while an earlier one does not.
 func (r *contents) signedAgain(index int) bool {
-	return r.signatures[index].whole && slices.ContainsFunc(r.signatures[:index], func(s *verification) bool { return !s.whole })
+	return r.signatures[index].whole &&
+		slices.ContainsFunc(r.signatures[:index], func(s *verification) bool { return !s.whole })
 }
 
 // coversAll reports whether s covers the licence's metadata and all displayed files, and all its references are intact.

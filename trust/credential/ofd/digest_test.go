@@ -12,7 +12,10 @@ import (
 // The digest depends on file contents, paths and order, but not on compression.
 func TestDigest(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
-	files := ofdtest.Document().Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)}).With("Doc_0/unreferenced.bin", []byte("x"))
+	files := ofdtest.Document().Sign(
+		t,
+		ofdtest.Signing{Value: value(t, a, ofdtest.V4)},
+	).With("Doc_0/unreferenced.bin", []byte("x"))
 	name := func(file []byte) trust.Digest {
 		t.Helper()
 		c, err := ofd.Read(file, nil)

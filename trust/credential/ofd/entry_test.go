@@ -15,12 +15,16 @@ func TestEntryFileNotCovered(t *testing.T) {
 		folder  = "Doc_0/Signs/Sign_0/"
 		root    = "Doc_0/Document.xml"
 		other   = folder + "d.dat"
-		version = `</ofd:DocRoot><ofd:Versions><ofd:Version ID="1" Index="1" Current="true" BaseLoc="` + other + `"/></ofd:Versions>`
+		version = `</ofd:DocRoot><ofd:Versions><ofd:Version ID="1" Index="1" Current="true" BaseLoc="` + other +
+			`"/></ofd:Versions>`
 	)
 	a := ofdtest.NewAuthority(t, "")
 	files := ofdtest.Document().
 		With("CustomDatas.xml", []byte(`<CustomDatas><CustomData Name="ZZBH">1</CustomData></CustomDatas>`)).
-		Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4), Cover: func(name string) bool { return name != "OFD.xml" && name != listFile }}).
+		Sign(t, ofdtest.Signing{
+			Value: value(t, a, ofdtest.V4),
+			Cover: func(name string) bool { return name != "OFD.xml" && name != listFile },
+		}).
 		With(other, []byte(`<Document><Pages><Page ID="1" BaseLoc="Signs/Sign_0/p.dat"/></Pages></Document>`)).
 		With(folder+"p.dat", []byte(`<Page><Content>forged</Content></Page>`))
 	for _, c := range []struct {
@@ -42,7 +46,8 @@ func TestEntryFileNotCovered(t *testing.T) {
 		s := &r.Signatures[0]
 		got, _ := s.Step(sealcheck.StepCoverage)
 		if got != c.want || r.Outcome() != c.want || (c.uncovered != "" && !slices.Contains(s.Uncovered, c.uncovered)) {
-			t.Errorf("%s: coverage %v, uncovered %v, outcome %v, want %v with %q", c.name, got, s.Uncovered, r.Outcome(), c.want, c.uncovered)
+			t.Errorf("%s: coverage %v, uncovered %v, outcome %v, want %v with %q",
+				c.name, got, s.Uncovered, r.Outcome(), c.want, c.uncovered)
 		}
 	}
 }

@@ -33,7 +33,9 @@ func FuzzOpen(f *testing.F) {
 // FuzzXML feeds the XML files, which a fuzzer of zip files hardly reaches.
 func FuzzXML(f *testing.F) {
 	a := ofdtest.NewAuthority(f, "")
-	files := ofdtest.Document("ZZBS", "1.2.156.3005.2.x", "ZZBFRQ", "2024-01-01").Sign(f, ofdtest.Signing{Value: value(f, a, ofdtest.Bare)})
+	files := ofdtest.Document("ZZBS", "1.2.156.3005.2.x", "ZZBFRQ", "2024-01-01").Sign(f, ofdtest.Signing{
+		Value: value(f, a, ofdtest.Bare),
+	})
 	names := []string{"OFD.xml", "Doc_0/Signs/Signatures.xml", "Doc_0/Signs/Sign_0/Signature.xml"}
 	for i, name := range names {
 		f.Add(i, files.Data(name))

@@ -61,7 +61,8 @@ func (p *Package) readMetadata(items []Item) *Metadata {
 		}
 		var side []Item
 		nothing := func(*element) error { return nil }
-		if scan(e.data, p.budget, "metadata", nothing, func(e *element) error { return appendItem(&side, e) }) != nil || len(side) == 0 {
+		if scan(e.data, p.budget, "metadata", nothing, func(e *element) error { return appendItem(&side, e) }) != nil ||
+			len(side) == 0 {
 			continue
 		}
 		if m.File != entryFile { // the order of the files is unsigned, so it must not choose
@@ -81,7 +82,10 @@ func (p *Package) readMetadata(items []Item) *Metadata {
 // ofLicence reports whether m states a field of a licence. Other metadata is the data of the file's maker, such as the name of its
 // program, and need not be signed. m may be nil.
 func (m *Metadata) ofLicence() bool {
-	return m != nil && slices.ContainsFunc(m.Items, func(item Item) bool { return fields.Of(item.Name) != 0 && !fields.Empty(item.Value) })
+	return m != nil &&
+		slices.ContainsFunc(m.Items, func(item Item) bool {
+			return fields.Of(item.Name) != 0 && !fields.Empty(item.Value)
+		})
 }
 
 // MetadataOf interprets fields that come from elsewhere than an OFD file.
@@ -132,7 +136,9 @@ func (m *Metadata) readFields() {
 	} else if err != nil {
 		return
 	}
-	m.TypeCode = m.reconcile("type", m.TypeCode, licence.Type, func(code string) bool { return len(code) == len(licence.Type) })
+	m.TypeCode = m.reconcile("type", m.TypeCode, licence.Type, func(code string) bool {
+		return len(code) == len(licence.Type)
+	})
 	m.AuthorityCode = m.reconcile("authority", m.AuthorityCode, licence.Issuer, func(code string) bool {
 		_, err := identifier.ParseUSCC(code)
 		return err == nil
@@ -146,7 +152,12 @@ func setOnce[T comparable](m *Metadata, name string, field *T, value T) {
 	}
 }
 
-func (m *Metadata) readDate(name string, field *trust.Time, parse func(string, *time.Location) (trust.Time, bool), text string) {
+func (m *Metadata) readDate(
+	name string,
+	field *trust.Time,
+	parse func(string, *time.Location) (trust.Time, bool),
+	text string,
+) {
 	switch t, ok := parse(text, trust.China); {
 	case !ok && field == &m.Issued: // harmless: the verdict uses the signing time
 		m.Defects = append(m.Defects, "unreadable: "+name)
@@ -159,7 +170,10 @@ func (m *Metadata) readDate(name string, field *trust.Time, parse func(string, *
 
 // hidesCodes reports whether the defect makes an identifier's type or issuer unreadable.
 func hidesCodes(d identifier.Defect) bool {
-	return d == identifier.NotAnIdentifier || d == identifier.WrongRoot || d == identifier.MalformedType || d == identifier.MalformedIssuer
+	return d == identifier.NotAnIdentifier ||
+		d == identifier.WrongRoot ||
+		d == identifier.MalformedType ||
+		d == identifier.MalformedIssuer
 }
 
 // reconcile chooses between a stated code and the code in the identifier. Different codes are a contradiction only if both are

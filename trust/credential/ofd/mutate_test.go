@@ -44,7 +44,9 @@ func TestMutations(t *testing.T) {
 						t.Fatal(err)
 					}
 					r, err := p.Verify(tr)
-					if err == nil && r.Outcome() == sealcheck.Passed && len(r.Signatures[0].Defects) <= len(good.Signatures[0].Defects) {
+					if err == nil &&
+						r.Outcome() == sealcheck.Passed &&
+						len(r.Signatures[0].Defects) <= len(good.Signatures[0].Defects) {
 						t.Fatalf("%s, byte %d flipped: passed", file.Name, at)
 					}
 				}

@@ -26,7 +26,8 @@ func OriginalItem(s *Signature) Item {
 	value += fmt.Sprintf(" %x %s", issuance[:], base64.StdEncoding.EncodeToString(s.Signer.Raw))
 	if s.Seal != nil {
 		seal := statuslog.SealSubject(s.Seal.ID, s.Seal.Name)
-		value += fmt.Sprintf(" %x %s %d", seal[:], base64.StdEncoding.EncodeToString(s.Seal.Maker), int64(max(1, s.Seal.Created)))
+		value += fmt.Sprintf(" %x %s %d",
+			seal[:], base64.StdEncoding.EncodeToString(s.Seal.Maker), int64(max(1, s.Seal.Created)))
 	}
 	return Item{OriginalField, value}
 }

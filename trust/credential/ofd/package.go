@@ -81,7 +81,11 @@ func Open(file []byte, b *budget.Budget) (*Package, error) {
 			return nil, trust.Refuse(trust.TooLarge, "the entries decompress to more than %d bytes", MaxUncompressed)
 		}
 		if total > MaxPackage && total > MaxRatio*uint64(len(file)) {
-			return nil, trust.Refuse(trust.TooLarge, "the entries decompress to more than %d bytes and %d times the file size", MaxPackage, MaxRatio)
+			return nil, trust.Refuse(
+				trust.TooLarge,
+				"the entries decompress to more than %d bytes and %d times the file size",
+				MaxPackage, MaxRatio,
+			)
 		}
 		p.byPath[name] = len(p.entries)
 		p.entries = append(p.entries, entry{path: name})

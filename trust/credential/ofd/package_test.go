@@ -81,12 +81,22 @@ func TestOpenRejects(t *testing.T) {
 		{"bytes after the end", append(bytes.Clone(packed), 0), trust.Malformed, "not a zip file"},
 		{"bytes before the begin", append([]byte("MZ"), packed...), trust.Malformed, "directory"},
 		{"no OFD.xml", good[1:].Zip(t), trust.Malformed, "no OFD.xml"},
-		{"a zip of zips of zips", ofdtest.Files{{Name: "a.zip", Data: ofdtest.Files{{Name: "b.zip", Data: packed}}.Zip(t)}}.Zip(t), trust.Malformed, "no OFD.xml"},
+		{
+			"a zip of zips of zips",
+			ofdtest.Files{{Name: "a.zip", Data: ofdtest.Files{{Name: "b.zip", Data: packed}}.Zip(t)}}.Zip(t),
+			trust.Malformed,
+			"no OFD.xml",
+		},
 		{"a zip in a zip", ofdtest.Files{{Name: "inner.ofd", Data: packed}}.Zip(t), trust.Malformed, "no OFD.xml"},
 		{"two files of one path", twice.Zip(t), trust.Malformed, "two entries have the path"},
 		{"two OFD.xml", twoEntries.Zip(t), trust.Malformed, "two entries have the path"},
 		{"two OFD.xml by letter case", good.With("ofd.XML", nil).Zip(t), trust.Malformed, "differ only in letter case"},
-		{"letter case of a folder", good.With("DOC_0/document.xml", nil).Zip(t), trust.Malformed, "differ only in letter case"},
+		{
+			"letter case of a folder",
+			good.With("DOC_0/document.xml", nil).Zip(t),
+			trust.Malformed,
+			"differ only in letter case",
+		},
 		{"upwards", good.With("../x", nil).Zip(t), trust.Malformed, ".."},
 		{"upwards inside", good.With("Doc_0/../OFD2.xml", nil).Zip(t), trust.Malformed, ".."},
 		{"absolute", good.With("/x", nil).Zip(t), trust.Malformed, "absolute"},
@@ -112,7 +122,12 @@ func TestOpenRejects(t *testing.T) {
 		{"encrypted in the local header", patch(t, packed, put16(6, 9), nil), trust.Malformed, "encrypted"},
 		{"method", patch(t, packed, nil, put16(10, 14)), trust.Malformed, "method"},
 		{"two methods", patch(t, packed, put16(8, 0), nil), trust.Malformed, "does not match its local header"},
-		{"two names", patch(t, packed, func(h []byte) { h[30] = 'o' }, nil), trust.Malformed, "does not match its local header"},
+		{
+			"two names",
+			patch(t, packed, func(h []byte) { h[30] = 'o' }, nil),
+			trust.Malformed,
+			"does not match its local header",
+		},
 		{"two sizes", patch(t, packed, func(h []byte) {
 			put16(6, 0)(h)
 			put32(18, 1)(h)
@@ -156,7 +171,10 @@ func TestOpenRejects(t *testing.T) {
 func TestWhitePage(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	white := bytes.Repeat([]byte{0xff}, 2480*3508*3)
-	file := ofdtest.Document().With("Doc_0/Res/page.bmp", white).Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)}).Zip(t)
+	file := ofdtest.Document().With(
+		"Doc_0/Res/page.bmp",
+		white,
+	).Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)}).Zip(t)
 	p, err := ofd.Open(file, budget.New(budget.Second, nil))
 	if err != nil {
 		t.Fatal(err)
@@ -171,7 +189,12 @@ func TestOpenSharedBytes(t *testing.T) {
 	file := stored(ofdtest.Files{{Name: "OFD.xml", Data: []byte("<a/>")}, {Name: "OFE.xml", Data: []byte("<a/>")}})
 	// Extend the first entry over the second.
 	size := uint32(bytes.Index(file, []byte("PK\x01\x02")) - len("OFD.xml") - 30)
-	for _, at := range []int{18, 22, bytes.Index(file, []byte("PK\x01\x02")) + 20, bytes.Index(file, []byte("PK\x01\x02")) + 24} {
+	for _, at := range []int{
+		18,
+		22,
+		bytes.Index(file, []byte("PK\x01\x02")) + 20,
+		bytes.Index(file, []byte("PK\x01\x02")) + 24,
+	} {
 		binary.LittleEndian.PutUint32(file[at:], size)
 	}
 	if _, err := ofd.Open(file, nil); err == nil || !strings.Contains(err.Error(), "share bytes") {
@@ -222,26 +245,65 @@ func TestXMLRejects(t *testing.T) {
 		{"empty", "", "empty"},
 		{"truncated", entry[:len(entry)/2], "not well-formed"},
 		{"document type", head + `<!DOCTYPE OFD SYSTEM "file:///etc/passwd">` + body, "document type"},
-		{"entities", head + `<!DOCTYPE OFD [<!ENTITY a "aaaa"><!ENTITY b "&a;&a;&a;">]>` + strings.Replace(body, "<ofd:DocID>1", "<ofd:DocID>&b;", 1), "document type"},
+		{
+			"entities",
+			head + `<!DOCTYPE OFD [<!ENTITY a "aaaa"><!ENTITY b "&a;&a;&a;">]>` +
+				strings.Replace(body, "<ofd:DocID>1", "<ofd:DocID>&b;", 1),
+			"document type",
+		},
 		{"unknown entity", strings.Replace(entry, "<ofd:DocID>1", "<ofd:DocID>&b;", 1), "not well-formed"},
 		{"other encoding", strings.Replace(entry, "UTF-8", "UTF-16", 1), "not well-formed"},
 		{"not UTF-8", strings.Replace(entry, "<ofd:DocID>1", "<ofd:DocID>\xff", 1), "not well-formed"},
 		{"processing instruction", head + `<?xml-stylesheet href="x"?>` + body, "processing instruction"},
 		{"depth", strings.Replace(entry, "<ofd:DocID>", nested+"<ofd:DocID>", 1), "levels"},
-		{"elements", strings.Replace(entry, "<ofd:DocID>", strings.Repeat("<a/>", 200_000)+"<ofd:DocID>", 1), "elements"},
+		{
+			"elements",
+			strings.Replace(entry, "<ofd:DocID>", strings.Repeat("<a/>", 200_000)+"<ofd:DocID>", 1),
+			"elements",
+		},
 		{"text", strings.Replace(entry, "<ofd:DocID>1", "<ofd:DocID>"+strings.Repeat("1", 70_000), 1), "text of more"},
 		{"name", strings.Replace(entry, "<ofd:DocID>", "<"+strings.Repeat("n", 200)+"/><ofd:DocID>", 1), "in a name"},
 		{"two roots", entry + "<a/>", "two roots"},
 		{"text after the root", entry + "text", "outside its root"},
 		{"other root", strings.ReplaceAll(entry, "ofd:OFD", "ofd:DFO"), "root element of OFD.xml"},
-		{"attribute twice", strings.Replace(entry, `DocType="OFD"`, `DocType="OFD" ofd:DocType="x"`, 1), "attribute twice"},
+		{
+			"attribute twice",
+			strings.Replace(entry, `DocType="OFD"`, `DocType="OFD" ofd:DocType="x"`, 1),
+			"attribute twice",
+		},
 		{"no document", head + `<OFD/>`, "no document"},
 		{"no root of the document", head + `<OFD><DocBody/></OFD>`, "without a root"},
-		{"root that is not there", strings.Replace(entry, "Doc_0/Document.xml", "Doc_1/Document.xml", 1), "not in the package"},
-		{"version that is not there", strings.Replace(entry, "</ofd:DocRoot>", `</ofd:DocRoot><ofd:Versions><ofd:Version BaseLoc="V.xml"/></ofd:Versions>`, 1), "a version of the document that is not in the package"},
+		{
+			"root that is not there",
+			strings.Replace(entry, "Doc_0/Document.xml", "Doc_1/Document.xml", 1),
+			"not in the package",
+		},
+		{
+			"version that is not there",
+			strings.Replace(
+				entry,
+				"</ofd:DocRoot>",
+				`</ofd:DocRoot><ofd:Versions><ofd:Version BaseLoc="V.xml"/></ofd:Versions>`,
+				1,
+			),
+			"a version of the document that is not in the package",
+		},
 		{"list that is not there", strings.Replace(entry, "Signatures.xml", "Signature.xml", 1), "not in the package"},
-		{"two roots of the document", strings.Replace(entry, "<ofd:DocRoot>", "<ofd:DocRoot>Doc_0/PublicRes.xml</ofd:DocRoot><ofd:DocRoot>", 1), "two roots for one document"},
-		{"two lists", strings.Replace(entry, "<ofd:Signatures>", "<ofd:Signatures>Doc_0/PublicRes.xml</ofd:Signatures><ofd:Signatures>", 1), "two lists of signatures"},
+		{
+			"two roots of the document",
+			strings.Replace(entry, "<ofd:DocRoot>", "<ofd:DocRoot>Doc_0/PublicRes.xml</ofd:DocRoot><ofd:DocRoot>", 1),
+			"two roots for one document",
+		},
+		{
+			"two lists",
+			strings.Replace(
+				entry,
+				"<ofd:Signatures>",
+				"<ofd:Signatures>Doc_0/PublicRes.xml</ofd:Signatures><ofd:Signatures>",
+				1,
+			),
+			"two lists of signatures",
+		},
 	} {
 		p, err := ofd.Open(ofdtest.Document().With("OFD.xml", []byte(c.xml)).Zip(t), nil)
 		if err == nil {
@@ -270,7 +332,10 @@ func TestListRejects(t *testing.T) {
 		{"nothing there", line("1", "/nothing"), "not in the package"},
 		{"too many", many.String(), "more than 64"},
 	} {
-		p, err := ofd.Open(files.With("Doc_0/Signs/Signatures.xml", []byte("<Signatures>"+c.lines+"</Signatures>")).Zip(t), nil)
+		p, err := ofd.Open(
+			files.With("Doc_0/Signs/Signatures.xml", []byte("<Signatures>"+c.lines+"</Signatures>")).Zip(t),
+			nil,
+		)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -306,7 +371,13 @@ func zip64(t *testing.T, name string, data []byte) []byte {
 	t.Helper()
 	var plain bytes.Buffer
 	w := zip.NewWriter(&plain)
-	e, err := w.CreateRaw(&zip.FileHeader{Name: name, Method: zip.Store, CRC32: crc(data), CompressedSize64: uint64(len(data)), UncompressedSize64: uint64(len(data))})
+	e, err := w.CreateRaw(&zip.FileHeader{
+		Name:               name,
+		Method:             zip.Store,
+		CRC32:              crc(data),
+		CompressedSize64:   uint64(len(data)),
+		UncompressedSize64: uint64(len(data)),
+	})
 	if err == nil {
 		_, err = e.Write(data)
 	}

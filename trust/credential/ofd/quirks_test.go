@@ -32,15 +32,35 @@ func endingInZero(xml []byte) []byte {
 func TestBitStrings(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	for _, form := range []string{ofdtest.V1, ofdtest.V4, ofdtest.V5} {
-		for defect, bits := range map[string]ofdtest.Bits{"bits-trimmed": ofdtest.BitsTrimmed, "bits-counted": ofdtest.BitsCounted} {
+		for defect, bits := range map[string]ofdtest.Bits{
+			"bits-trimmed": ofdtest.BitsTrimmed,
+			"bits-counted": ofdtest.BitsCounted,
+		} {
 			for _, raw := range []bool{false, true} {
-				seal := ofdtest.Seal{Version: versionOf(form), Maker: a.Maker, Signers: [][]byte{a.Signer.Certificate.Raw}, Bits: bits, Raw: raw, ZeroEnd: true}
-				v := ofdtest.Value{Form: form, Signer: a.Signer, Seal: seal.Make(t), Bits: bits, Raw: raw, ZeroEnd: true}
+				seal := ofdtest.Seal{
+					Version: versionOf(form),
+					Maker:   a.Maker,
+					Signers: [][]byte{a.Signer.Certificate.Raw},
+					Bits:    bits,
+					Raw:     raw,
+					ZeroEnd: true,
+				}
+				v := ofdtest.Value{
+					Form:    form,
+					Signer:  a.Signer,
+					Seal:    seal.Make(t),
+					Bits:    bits,
+					Raw:     raw,
+					ZeroEnd: true,
+				}
 				file := ofdtest.Document().Sign(t, ofdtest.Signing{Value: v, XML: endingInZero}).Zip(t)
 				r := verify(t, file, trusting(a))
 				s := &r.Signatures[0]
-				if r.Outcome() != sealcheck.Passed || !slices.Contains(s.Defects, defect) || !slices.Contains(s.Defects, "seal: "+defect) {
-					t.Errorf("%s, raw %v: Verify = %v with %v, want passed with %s; checks %v", form, raw, r.Outcome(), s.Defects, defect, s.Checks)
+				if r.Outcome() != sealcheck.Passed ||
+					!slices.Contains(s.Defects, defect) ||
+					!slices.Contains(s.Defects, "seal: "+defect) {
+					t.Errorf("%s, raw %v: Verify = %v with %v, want passed with %s; checks %v",
+						form, raw, r.Outcome(), s.Defects, defect, s.Checks)
 				}
 			}
 		}
@@ -140,16 +160,25 @@ func TestSignedAgain(t *testing.T) {
 		after func(ofdtest.Files) ofdtest.Files
 		want  []credential.SealCode
 	}{
-		"by the issuer":     {want: nil},
-		"by another signer": {again: func(s *ofdtest.Signing) { *s = signing(other) }, want: []credential.SealCode{credential.ContentNotCovered}},
+		"by the issuer": {want: nil},
+		"by another signer": {
+			again: func(s *ofdtest.Signing) { *s = signing(other) },
+			want:  []credential.SealCode{credential.ContentNotCovered},
+		},
 		"without the new list": {
 			again: func(s *ofdtest.Signing) {
 				s.Cover = func(n string) bool { return !strings.HasSuffix(n, "Annotations.xml") }
 			},
 			want: []credential.SealCode{credential.ContentNotCovered},
 		},
-		"and added to once more":       {after: func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Annots/Page_1.xml", []byte("x")) }, want: []credential.SealCode{credential.ContentNotCovered}},
-		"with a page that was altered": {after: inText("Doc_0/Pages/Page_0/Content.xml", "证照", "改"), want: []credential.SealCode{credential.ContentAltered}},
+		"and added to once more": {
+			after: func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Annots/Page_1.xml", []byte("x")) },
+			want:  []credential.SealCode{credential.ContentNotCovered},
+		},
+		"with a page that was altered": {
+			after: inText("Doc_0/Pages/Page_0/Content.xml", "证照", "改"),
+			want:  []credential.SealCode{credential.ContentAltered},
+		},
 		"with the first one forged": {
 			after: func(f ofdtest.Files) ofdtest.Files {
 				return f.With("Doc_0/Signs/Sign_0/SignedValue.dat", f.Data("Doc_0/Signs/Sign_1/SignedValue.dat"))

@@ -30,7 +30,12 @@ func (j *verification) setReferences() {
 	r := &j.xml.references
 	withRSA := j.Signer != nil && j.Signer.Can(certs.RS256) // so SHA-2 counts only under the grant of RSA
 	if r.method != digests.SM3 && !(r.method.Accepted() && withRSA) {
-		j.Record(sealcheck.StepReferences, sealcheck.Unknown, sealcheck.CodeCheckMethod, "check method "+quote(j.xml.info.checkMethod)+", want SM3")
+		j.Record(
+			sealcheck.StepReferences,
+			sealcheck.Unknown,
+			sealcheck.CodeCheckMethod,
+			"check method "+quote(j.xml.info.checkMethod)+", want SM3",
+		)
 		return
 	}
 	j.Missing = r.missing
@@ -57,15 +62,36 @@ func (j *verification) checkReferences(later *laterSignatures, lists map[string]
 	references := len(j.xml.info.references)
 	switch {
 	case references == 0:
-		j.Record(sealcheck.StepReferences, sealcheck.Failed, sealcheck.CodeNoReferences, "the signature references nothing")
+		j.Record(
+			sealcheck.StepReferences,
+			sealcheck.Failed,
+			sealcheck.CodeNoReferences,
+			"the signature references nothing",
+		)
 	case j.Missing > 0:
-		j.Record(sealcheck.StepReferences, sealcheck.Failed, sealcheck.CodeReferenceMissing, fmt.Sprintf("%d of %d referenced files are missing", j.Missing, references))
+		j.Record(
+			sealcheck.StepReferences,
+			sealcheck.Failed,
+			sealcheck.CodeReferenceMissing,
+			fmt.Sprintf("%d of %d referenced files are missing", j.Missing, references),
+		)
 	case len(j.Altered) == 0:
 		j.Pass(sealcheck.StepReferences)
-	case later.found && !slices.ContainsFunc(j.Altered, func(file string) bool { return file != entryFile && !lists[file] }):
-		j.Record(sealcheck.StepReferences, sealcheck.Unknown, sealcheck.CodeAppended, "a later signature changed the list of signatures or the entry file, which this one covers")
+	case later.found &&
+		!slices.ContainsFunc(j.Altered, func(file string) bool { return file != entryFile && !lists[file] }):
+		j.Record(
+			sealcheck.StepReferences,
+			sealcheck.Unknown,
+			sealcheck.CodeAppended,
+			"a later signature changed the list of signatures or the entry file, which this one covers",
+		)
 	default:
-		j.Record(sealcheck.StepReferences, sealcheck.Failed, sealcheck.CodeAltered, fmt.Sprintf("%d of %d files differ from the signed ones", len(j.Altered), references))
+		j.Record(
+			sealcheck.StepReferences,
+			sealcheck.Failed,
+			sealcheck.CodeAltered,
+			fmt.Sprintf("%d of %d files differ from the signed ones", len(j.Altered), references),
+		)
 	}
 }
 
@@ -74,7 +100,11 @@ func (j *verification) intact() bool {
 	signed, checked := j.Step(sealcheck.StepSignature)
 	referenced, compared := j.Step(sealcheck.StepReferences)
 	content, _ := j.Step(sealcheck.StepContent)
-	return checked && compared && signed == sealcheck.Passed && referenced == sealcheck.Passed && content == sealcheck.Passed
+	return checked &&
+		compared &&
+		signed == sealcheck.Passed &&
+		referenced == sealcheck.Passed &&
+		content == sealcheck.Passed
 }
 
 // checkCoverage finds the files that the signature does not reference.
@@ -99,8 +129,18 @@ func (j *verification) checkCoverage(later *laterSignatures, unshown func(file s
 	case len(j.Uncovered) == 0:
 		j.Pass(sealcheck.StepCoverage)
 	case appended:
-		j.Record(sealcheck.StepCoverage, sealcheck.Unknown, sealcheck.CodeAppended, fmt.Sprintf("%d files were added with later signatures", len(j.Uncovered)))
+		j.Record(
+			sealcheck.StepCoverage,
+			sealcheck.Unknown,
+			sealcheck.CodeAppended,
+			fmt.Sprintf("%d files were added with later signatures", len(j.Uncovered)),
+		)
 	default:
-		j.Record(sealcheck.StepCoverage, sealcheck.Unknown, sealcheck.CodePartiallyCovered, fmt.Sprintf("%d files are not covered by any reference", len(j.Uncovered)))
+		j.Record(
+			sealcheck.StepCoverage,
+			sealcheck.Unknown,
+			sealcheck.CodePartiallyCovered,
+			fmt.Sprintf("%d files are not covered by any reference", len(j.Uncovered)),
+		)
 	}
 }

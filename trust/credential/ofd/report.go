@@ -31,7 +31,10 @@ func (r *Report) common() []*sealcheck.Signature {
 
 // appendedTo reports whether the only problem is that the document was extended after signing.
 func (s *Signature) appendedTo() bool {
-	return s.Outcome() == sealcheck.Unknown && !slices.ContainsFunc(s.Checks, func(c sealcheck.Check) bool { return c.Outcome != sealcheck.Passed && c.Code != sealcheck.CodeAppended })
+	return s.Outcome() == sealcheck.Unknown &&
+		!slices.ContainsFunc(s.Checks, func(c sealcheck.Check) bool {
+			return c.Outcome != sealcheck.Passed && c.Code != sealcheck.CodeAppended
+		})
 }
 
 // A Report is the result of Verify.

@@ -84,7 +84,8 @@ func (x *sealed) CheckSeals(t credential.SealTrust) (found []credential.SealFind
 			note(code, "signature "+quote(s.ID))
 		}
 	}
-	for file := range read.signatures[issuer].xml.references.covered { // anybody can edit the list, and drop a revoked co-signer
+	// anybody can edit the list, and drop a revoked co-signer
+	for file := range read.signatures[issuer].xml.references.covered {
 		if !read.structural[file] && strings.EqualFold(path.Base(file), "Signature.xml") {
 			note(credential.OtherSignatureOpen, "the list lacks a signature that the issuer's covers")
 			break

@@ -44,7 +44,10 @@ func Signed(c *credential.Credential) (*Shown, error) {
 		return nil, ErrOtherFormat
 	}
 	if c.Unchecked {
-		return nil, trust.Refuse(trust.BadSignature, "the file is signed with an algorithm that is not accepted, so it was not checked")
+		return nil, trust.Refuse(
+			trust.BadSignature,
+			"the file is signed with an algorithm that is not accepted, so it was not checked",
+		)
 	}
 	counts := func(i int) bool { return slices.Contains(x.own, i) || slices.Contains(x.covered, i) }
 	r, err := x.p.verify(sealcheck.Untrusted(), -1, counts)
@@ -53,7 +56,10 @@ func Signed(c *credential.Credential) (*Shown, error) {
 	}
 	own := &r.Signatures[x.issuer()]
 	if !own.Verifies() {
-		return nil, trust.Refuse(trust.BadSignature, "the issuer's signature or seal does not verify, or a signed file was changed")
+		return nil, trust.Refuse(
+			trust.BadSignature,
+			"the issuer's signature or seal does not verify, or a signed file was changed",
+		)
 	}
 	s, err := x.p.show(own.Covered)
 	if err != nil {

@@ -79,7 +79,8 @@ const maxTail = 16
 // may therefore start in them, and no entry in the real descriptor.
 func (h *header) harmlessTail(file []byte, n int) bool {
 	const overlap = len("PK\x03\x04") - 1 // the central directory follows, so the file has these bytes
-	return len(bytes.TrimRight(file[h.end-n:h.end], "\x00")) <= maxTail && !containsRecord(file[h.end-n:h.end+overlap]) &&
+	return len(bytes.TrimRight(file[h.end-n:h.end], "\x00")) <= maxTail &&
+		!containsRecord(file[h.end-n:h.end+overlap]) &&
 		!bytes.Contains(file[h.end:h.next+overlap], []byte("PK\x03\x04"))
 }
 
@@ -101,7 +102,8 @@ func checkExtents(before []byte, headers []header) error {
 			return malformed("entries share bytes at offset %d", next)
 		}
 		if after := before[h.end:next]; (len(after) > 0 || h.hasDescriptor) && !h.isDescriptor(after) {
-			return malformed("the entry %.64q is followed by %d bytes that are not its data descriptor", h.name, len(after))
+			return malformed("the entry %.64q is followed by %d bytes that are not its data descriptor",
+				h.name, len(after))
 		}
 		h.next = next
 		next = h.offset

@@ -83,10 +83,21 @@ func TestStreamingReaders(t *testing.T) {
 		{"padding", "not its data descriptor", padded("\x00\x00\x00\x00")},
 		{"an entry inside one of unknown length", "does not give its length", pack(t, inside, zip.Store, false)},
 		{"an entry behind a deflated one", "does not have its declared size",
-			raw(t, zip.FileHeader{Name: "a.dat", Method: zip.Deflate, CompressedSize64: uint64(2 + len(forged))}, append(empty, forged...))},
+			raw(
+				t,
+				zip.FileHeader{Name: "a.dat", Method: zip.Deflate, CompressedSize64: uint64(2 + len(forged))},
+				append(empty, forged...),
+			)},
 		{"an entry behind a deflated folder", "does not have its declared size",
-			bytes.ReplaceAll(raw(t, zip.FileHeader{Name: "folder_", Method: zip.Deflate, CompressedSize64: uint64(2 + len(forged))}, append(empty, forged...)),
-				[]byte("folder_"), []byte("folder/"))},
+			bytes.ReplaceAll(
+				raw(
+					t,
+					zip.FileHeader{Name: "folder_", Method: zip.Deflate, CompressedSize64: uint64(2 + len(forged))},
+					append(empty, forged...),
+				),
+				[]byte("folder_"),
+				[]byte("folder/"),
+			)},
 		{"other sizes beside a descriptor", "other sizes", first(func(h []byte) { h[18] = 1 })},
 		{"no descriptor where one is said to follow", "not its data descriptor", func() []byte {
 			file := stored(document)
@@ -109,7 +120,11 @@ func TestStreamingReaders(t *testing.T) {
 func TestPlaceholderSizes(t *testing.T) {
 	document := ofdtest.Document()
 	unpacked := uint32(len(document[0].Data))
-	for name, sizes := range map[string][2]uint32{"none": {0, 0}, "the unpacked one": {0, unpacked}, "those of zip64": {1<<32 - 1, 1<<32 - 1}} {
+	for name, sizes := range map[string][2]uint32{
+		"none":             {0, 0},
+		"the unpacked one": {0, unpacked},
+		"those of zip64":   {1<<32 - 1, 1<<32 - 1},
+	} {
 		file := patch(t, document.Zip(t), func(h []byte) {
 			binary.LittleEndian.PutUint32(h[18:], sizes[0])
 			binary.LittleEndian.PutUint32(h[22:], sizes[1])

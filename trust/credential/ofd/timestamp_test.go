@@ -27,18 +27,57 @@ func TestTimeStamp(t *testing.T) {
 	}{
 		{name: "good", stamp: ofdtest.Stamp{By: tsa}, code: sealcheck.CodeStamped},
 		{name: "in a response", stamp: ofdtest.Stamp{By: tsa, Response: true}, code: sealcheck.CodeStamped},
-		{name: "with an accuracy", stamp: ofdtest.Stamp{By: tsa, AfterTime: []byte{0x30, 3, 2, 1, 1}}, code: sealcheck.CodeStamped},
+		{
+			name:  "with an accuracy",
+			stamp: ofdtest.Stamp{By: tsa, AfterTime: []byte{0x30, 3, 2, 1, 1}},
+			code:  sealcheck.CodeStamped,
+		},
 		{name: "a stranger's", stamp: ofdtest.Stamp{By: stranger}, code: sealcheck.CodeStampNotCounted},
-		{name: "nobody is trusted", stamp: ofdtest.Stamp{By: tsa}, trust: func(tr *sealcheck.Trust) { tr.TimeStamper = nil }, code: sealcheck.CodeStampNotCounted},
+		{
+			name:  "nobody is trusted",
+			stamp: ofdtest.Stamp{By: tsa},
+			trust: func(tr *sealcheck.Trust) { tr.TimeStamper = nil },
+			code:  sealcheck.CodeStampNotCounted,
+		},
 		{name: "not trusted then", stamp: ofdtest.Stamp{By: tsa, Time: at + 10}, code: sealcheck.CodeStampNotCounted},
-		{name: "from the future", stamp: ofdtest.Stamp{By: tsa, Time: ofdtest.Now + day}, code: sealcheck.CodeStampNotCounted},
-		{name: "a refusal", stamp: ofdtest.Stamp{By: tsa, Response: true, Status: 2}, code: sealcheck.CodeStampNotCounted},
-		{name: "attributes of another kind of message", stamp: ofdtest.Stamp{By: tsa, NoType: true}, code: sealcheck.CodeStampNotCounted},
-		{name: "attributes of another content", stamp: ofdtest.Stamp{By: tsa, OtherDigest: true}, code: sealcheck.CodeStampNotCounted},
+		{
+			name:  "from the future",
+			stamp: ofdtest.Stamp{By: tsa, Time: ofdtest.Now + day},
+			code:  sealcheck.CodeStampNotCounted,
+		},
+		{
+			name:  "a refusal",
+			stamp: ofdtest.Stamp{By: tsa, Response: true, Status: 2},
+			code:  sealcheck.CodeStampNotCounted,
+		},
+		{
+			name:  "attributes of another kind of message",
+			stamp: ofdtest.Stamp{By: tsa, NoType: true},
+			code:  sealcheck.CodeStampNotCounted,
+		},
+		{
+			name:  "attributes of another content",
+			stamp: ofdtest.Stamp{By: tsa, OtherDigest: true},
+			code:  sealcheck.CodeStampNotCounted,
+		},
 		{name: "time without a zone", stamp: ofdtest.Stamp{By: tsa, Local: true}, code: sealcheck.CodeStampNotCounted},
-		{name: "something after it", stamp: ofdtest.Stamp{By: tsa, AfterTime: []byte{4, 1, 1}}, code: sealcheck.CodeStampNotCounted},
-		{name: "another key", stamp: ofdtest.Stamp{By: forger}, want: sealcheck.Failed, code: sealcheck.CodeStampInvalid},
-		{name: "over another signature", stamp: ofdtest.Stamp{By: tsa, Of: []byte("another")}, want: sealcheck.Failed, code: sealcheck.CodeStampInvalid},
+		{
+			name:  "something after it",
+			stamp: ofdtest.Stamp{By: tsa, AfterTime: []byte{4, 1, 1}},
+			code:  sealcheck.CodeStampNotCounted,
+		},
+		{
+			name:  "another key",
+			stamp: ofdtest.Stamp{By: forger},
+			want:  sealcheck.Failed,
+			code:  sealcheck.CodeStampInvalid,
+		},
+		{
+			name:  "over another signature",
+			stamp: ofdtest.Stamp{By: tsa, Of: []byte("another")},
+			want:  sealcheck.Failed,
+			code:  sealcheck.CodeStampInvalid,
+		},
 	} {
 		tr := trusting(a)
 		tr.TimeStamper = func(moment trust.Time, named func(*certs.Certificate) bool) *certs.Certificate {
@@ -65,7 +104,8 @@ func TestTimeStamp(t *testing.T) {
 			source = "time-stamp"
 		}
 		if s.Outcome() != c.want || !s.Has(c.code) || s.SigningTime != want || s.TimeSource != source {
-			t.Errorf("%s: %v %v, signed %s from %q; want %v with %s, signed %s from %q", c.name, s.Outcome(), s.Checks, s.SigningTime, s.TimeSource, c.want, c.code, want, source)
+			t.Errorf("%s: %v %v, signed %s from %q; want %v with %s, signed %s from %q",
+				c.name, s.Outcome(), s.Checks, s.SigningTime, s.TimeSource, c.want, c.code, want, source)
 		}
 	}
 }

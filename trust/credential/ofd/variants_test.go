@@ -58,26 +58,55 @@ func TestVariants(t *testing.T) {
 		xml    func([]byte) []byte
 		after  func(ofdtest.Files) ofdtest.Files
 	}{
-		{name: "the older name space", before: inText("OFD.xml", "/2016", ""), xml: xml("/2016", ""), after: inText(listFile, "/2016", "")},
+		{
+			name:   "the older name space",
+			before: inText("OFD.xml", "/2016", ""),
+			xml:    xml("/2016", ""),
+			after:  inText(listFile, "/2016", ""),
+		},
 		{
 			name: "no name space",
 			xml: func(b []byte) []byte {
 				return xml(` xmlns:ofd="http://www.ofdspec.org/2016"`, "")(xml("<ofd:", "<")(xml("</ofd:", "</")(b)))
 			},
 		},
-		{name: "the list in the document's folder", before: inText("OFD.xml", "/"+listFile, "Doc_0/Signatures.xml"), after: rename(listFile, "Doc_0/Signatures.xml")},
+		{
+			name:   "the list in the document's folder",
+			before: inText("OFD.xml", "/"+listFile, "Doc_0/Signatures.xml"),
+			after:  rename(listFile, "Doc_0/Signatures.xml"),
+		},
 		{name: "the list without a slash in front", before: inText("OFD.xml", "/"+listFile, listFile)},
-		{name: "two slashes in front", before: inText("OFD.xml", "/"+listFile, "//"+listFile), after: inText(listFile, `BaseLoc="/`, `BaseLoc="//`)},
+		{
+			name:   "two slashes in front",
+			before: inText("OFD.xml", "/"+listFile, "//"+listFile),
+			after:  inText(listFile, `BaseLoc="/`, `BaseLoc="//`),
+		},
 		{name: "the signature relative to the list", after: inText(listFile, "/"+folder, "Sign_0/")},
 		{name: "the signature relative to the list, with a dot", after: inText(listFile, "/"+folder, "./Sign_0/")},
 		{name: "the signature relative to the document", after: inText(listFile, "/"+folder, "Signs/Sign_0/")},
 		{name: "the signature relative to the root", after: inText(listFile, "/"+folder, folder)},
 		{name: "the signed value from the root", xml: xml("<ofd:SignedValue>", "<ofd:SignedValue>/"+folder)},
 		{name: "the signed value relative to the root", xml: xml("<ofd:SignedValue>", "<ofd:SignedValue>"+folder)},
-		{name: "MaxSignId before", after: inText(listFile, "<ofd:Signature ", "<ofd:MaxSignId>2</ofd:MaxSignId><ofd:Signature ")},
-		{name: "MaxSignId twice, with a letter", after: inText(listFile, "</ofd:Signatures>", "<ofd:MaxSignId>s4</ofd:MaxSignId><ofd:MaxSignId>4</ofd:MaxSignId></ofd:Signatures>")},
+		{
+			name:  "MaxSignId before",
+			after: inText(listFile, "<ofd:Signature ", "<ofd:MaxSignId>2</ofd:MaxSignId><ofd:Signature "),
+		},
+		{
+			name: "MaxSignId twice, with a letter",
+			after: inText(
+				listFile,
+				"</ofd:Signatures>",
+				"<ofd:MaxSignId>s4</ofd:MaxSignId><ofd:MaxSignId>4</ofd:MaxSignId></ofd:Signatures>",
+			),
+		},
 		{name: "no Type", after: inText(listFile, ` Type="Seal"`, "")},
-		{name: "the provider in elements", xml: xml(`<ofd:Provider ProviderName="t"/>`, `<ofd:Provider><ofd:ProviderName>t</ofd:ProviderName><ofd:Version>1</ofd:Version><ofd:Company>c</ofd:Company></ofd:Provider>`)},
+		{
+			name: "the provider in elements",
+			xml: xml(
+				`<ofd:Provider ProviderName="t"/>`,
+				`<ofd:Provider><ofd:ProviderName>t</ofd:ProviderName><ofd:Version>1</ofd:Version><ofd:Company>c</ofd:Company></ofd:Provider>`,
+			),
+		},
 		{
 			name: "the provider last",
 			xml: func(b []byte) []byte {
@@ -92,7 +121,13 @@ func TestVariants(t *testing.T) {
 				return xml("<ofd:SignedInfo>", value+"<ofd:SignedInfo>")(xml(value, "")(b))
 			},
 		},
-		{name: "parameters, a stamp and more of the provider", xml: xml("<ofd:References ", `<ofd:Parameters><ofd:Parameter Name="a" Type="b">c</ofd:Parameter></ofd:Parameters><ofd:StampAnnot ID="1" PageRef="1" Boundary="1 1 40 40"/><ofd:ExtendData>x</ofd:ExtendData><ofd:References `)},
+		{
+			name: "parameters, a stamp and more of the provider",
+			xml: xml(
+				"<ofd:References ",
+				`<ofd:Parameters><ofd:Parameter Name="a" Type="b">c</ofd:Parameter></ofd:Parameters><ofd:StampAnnot ID="1" PageRef="1" Boundary="1 1 40 40"/><ofd:ExtendData>x</ofd:ExtendData><ofd:References `,
+			),
+		},
 		{
 			name: "check values in lines",
 			xml: func(b []byte) []byte {
@@ -129,7 +164,8 @@ func TestVariants(t *testing.T) {
 			}
 			r := verify(t, files.Zip(t), trusting(a))
 			if len(r.Signatures) != 1 || r.Outcome() != sealcheck.Passed || !r.MetadataCovered {
-				t.Fatalf("Verify = %d signatures, %v, metadata covered %v, want one that passes: %+v", len(r.Signatures), r.Outcome(), r.MetadataCovered, r.Signatures)
+				t.Fatalf("Verify = %d signatures, %v, metadata covered %v, want one that passes: %+v",
+					len(r.Signatures), r.Outcome(), r.MetadataCovered, r.Signatures)
 			}
 			if got := r.Metadata.Items[0]; got.Name != "证照名称" || got.Value != "证照" {
 				t.Errorf("the first line of metadata = %+v", got)
@@ -142,7 +178,10 @@ func TestVariants(t *testing.T) {
 func TestZipVariants(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	const attachment = "Doc_0/Attachs/附件 一.xml"
-	files := ofdtest.Document("ZZBH", "1").With(attachment, []byte("<a/>")).Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)})
+	files := ofdtest.Document(
+		"ZZBH",
+		"1",
+	).With(attachment, []byte("<a/>")).Sign(t, ofdtest.Signing{Value: value(t, a, ofdtest.V4)})
 	local := func(file []byte, change func(h []byte)) []byte {
 		each(file, "PK\x03\x04", change)
 		return file

@@ -79,7 +79,12 @@ func (j *verification) read(of *parts) {
 	}
 	file, found := j.p.Resolve(j.File, j.xml.info.value)
 	if !found {
-		j.Record(sealcheck.StepStructure, sealcheck.Failed, sealcheck.CodeMalformed, "the SignedValue is not in the package")
+		j.Record(
+			sealcheck.StepStructure,
+			sealcheck.Failed,
+			sealcheck.CodeMalformed,
+			"the SignedValue is not in the package",
+		)
 		return
 	}
 	if j.value = j.p.signedValue(of, file); j.value.err != nil {
@@ -109,12 +114,22 @@ func (j *verification) readSealFile() {
 	}
 	file, found := j.p.Resolve(j.File, j.xml.info.seal)
 	if !found {
-		j.Record(sealcheck.StepSealFile, sealcheck.Passed, sealcheck.CodeSealMissing, "the seal file is not in the package; the embedded seal is used")
+		j.Record(
+			sealcheck.StepSealFile,
+			sealcheck.Passed,
+			sealcheck.CodeSealMissing,
+			"the seal file is not in the package; the embedded seal is used",
+		)
 		return
 	}
 	data, _ := j.p.File(file)
 	if !bytes.Equal(data, j.Seal.Raw) {
-		j.Record(sealcheck.StepSealFile, sealcheck.Failed, sealcheck.CodeSealDiffers, "the seal file differs from the embedded seal")
+		j.Record(
+			sealcheck.StepSealFile,
+			sealcheck.Failed,
+			sealcheck.CodeSealDiffers,
+			"the seal file differs from the embedded seal",
+		)
 		return
 	}
 	j.files = append(j.files, file)
@@ -144,7 +159,12 @@ func checkBases(all []*verification) {
 			j.Pass(sealcheck.StepBase)
 			continue
 		}
-		j.Record(sealcheck.StepBase, outcome, sealcheck.CodeBaseNotGood, "the signature that this one builds on did not pass")
+		j.Record(
+			sealcheck.StepBase,
+			outcome,
+			sealcheck.CodeBaseNotGood,
+			"the signature that this one builds on did not pass",
+		)
 	}
 }
 

@@ -42,7 +42,12 @@ func trusting(a *ofdtest.Authority) sealcheck.Trust {
 		}
 		return ofdtest.WhileInForce(k)
 	}
-	return sealcheck.Trust{Now: ofdtest.Now, Skew: 60, KeyStatus: underCA, Signers: []*certs.Certificate{a.Signer.Certificate}}
+	return sealcheck.Trust{
+		Now:       ofdtest.Now,
+		Skew:      60,
+		KeyStatus: underCA,
+		Signers:   []*certs.Certificate{a.Signer.Certificate},
+	}
 }
 
 func verify(t testing.TB, file []byte, trust sealcheck.Trust) *ofd.Report {
@@ -85,37 +90,147 @@ func TestFormsPass(t *testing.T) {
 		{name: "v1", form: "v1", s: ofdtest.Signing{Value: value(t, a, ofdtest.V1)}},
 		{name: "v4", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4)}},
 		{name: "v5", form: "v5", s: ofdtest.Signing{Value: value(t, a, ofdtest.V5)}},
-		{name: "v1 text time", form: "v1", defect: "time-as-text", s: ofdtest.Signing{Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V1, TimeText: "2025-01-01T00:00:00.377"})}},
-		{name: "v1 extensions", form: "v1", s: ofdtest.Signing{Value: sealed(ofdtest.Seal{Extensions: 2}, ofdtest.Value{Form: ofdtest.V1})}},
-		{name: "v4 raw signature", form: "v4", defect: "raw-signature", s: ofdtest.Signing{Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, Raw: true})}},
-		{name: "v4 raw seal", form: "v4", defect: "seal: raw-signature", s: ofdtest.Signing{Value: sealed(ofdtest.Seal{Raw: true}, ofdtest.Value{Form: ofdtest.V4})}},
-		{name: "v4 digests", form: "v4", s: ofdtest.Signing{Value: sealed(ofdtest.Seal{Digests: true}, ofdtest.Value{Form: ofdtest.V4})}},
-		{name: "v4 several signers", form: "v4", s: ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: many.Make(t)}}},
-		{name: "v4 with a v1 seal", form: "v4", s: ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: value(t, a, ofdtest.V1).Seal}}},
-		{name: "v4 time stamp", form: "v4", defect: "time-stamp-unproved", s: ofdtest.Signing{Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, TimeStamp: []byte{1, 2, 3}})}},
-		{name: "v5 seal time stamp", form: "v5", defect: "seal: time-stamp-unproved", s: ofdtest.Signing{Value: sealed(ofdtest.Seal{TimeStamp: []byte{1, 2, 3}}, ofdtest.Value{Form: ofdtest.V5})}},
-		{name: "algorithm typo", form: "v4", defect: "algorithm-typo", s: ofdtest.Signing{Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, Algorithm: stdasn1.ObjectIdentifier{1, 2, 156, 10197, 501}})}},
+		{
+			name:   "v1 text time",
+			form:   "v1",
+			defect: "time-as-text",
+			s: ofdtest.Signing{
+				Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V1, TimeText: "2025-01-01T00:00:00.377"}),
+			},
+		},
+		{
+			name: "v1 extensions",
+			form: "v1",
+			s:    ofdtest.Signing{Value: sealed(ofdtest.Seal{Extensions: 2}, ofdtest.Value{Form: ofdtest.V1})},
+		},
+		{
+			name:   "v4 raw signature",
+			form:   "v4",
+			defect: "raw-signature",
+			s:      ofdtest.Signing{Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, Raw: true})},
+		},
+		{
+			name:   "v4 raw seal",
+			form:   "v4",
+			defect: "seal: raw-signature",
+			s:      ofdtest.Signing{Value: sealed(ofdtest.Seal{Raw: true}, ofdtest.Value{Form: ofdtest.V4})},
+		},
+		{
+			name: "v4 digests",
+			form: "v4",
+			s:    ofdtest.Signing{Value: sealed(ofdtest.Seal{Digests: true}, ofdtest.Value{Form: ofdtest.V4})},
+		},
+		{
+			name: "v4 several signers",
+			form: "v4",
+			s:    ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: many.Make(t)}},
+		},
+		{
+			name: "v4 with a v1 seal",
+			form: "v4",
+			s: ofdtest.Signing{
+				Value: ofdtest.Value{Form: ofdtest.V4, Signer: a.Signer, Seal: value(t, a, ofdtest.V1).Seal},
+			},
+		},
+		{
+			name:   "v4 time stamp",
+			form:   "v4",
+			defect: "time-stamp-unproved",
+			s: ofdtest.Signing{
+				Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, TimeStamp: []byte{1, 2, 3}}),
+			},
+		},
+		{
+			name:   "v5 seal time stamp",
+			form:   "v5",
+			defect: "seal: time-stamp-unproved",
+			s: ofdtest.Signing{
+				Value: sealed(ofdtest.Seal{TimeStamp: []byte{1, 2, 3}}, ofdtest.Value{Form: ofdtest.V5}),
+			},
+		},
+		{
+			name:   "algorithm typo",
+			form:   "v4",
+			defect: "algorithm-typo",
+			s: ofdtest.Signing{
+				Value: sealed(ofdtest.Seal{}, ofdtest.Value{
+					Form:      ofdtest.V4,
+					Algorithm: stdasn1.ObjectIdentifier{1, 2, 156, 10197, 501},
+				}),
+			},
+		},
 		{name: "seal file", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), SealFile: bytes.Clone}},
 		{name: "CheckMethod SM3", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), CheckMethod: "SM3"}},
-		{name: "relative references", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), Reference: func(n string) string { return n }}},
-		{name: "local time", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "2025-01-01 00:00:07"}},
-		{name: "local time labelled Z", form: "v4", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "20250101000001.763Z"}},
-		{name: "another time", form: "v4", defect: "the document's signing time and the signed time differ", s: ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "2025-01-03 00:00:07"}},
-		{name: "another property", form: "v4", defect: "propertyInfo does not name the Signature.xml", s: ofdtest.Signing{Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, Property: "/elsewhere"})}},
+		{
+			name: "relative references",
+			form: "v4",
+			s:    ofdtest.Signing{Value: value(t, a, ofdtest.V4), Reference: func(n string) string { return n }},
+		},
+		{
+			name: "local time",
+			form: "v4",
+			s:    ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "2025-01-01 00:00:07"},
+		},
+		{
+			name: "local time labelled Z",
+			form: "v4",
+			s:    ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "20250101000001.763Z"},
+		},
+		{
+			name:   "another time",
+			form:   "v4",
+			defect: "the document's signing time and the signed time differ",
+			s:      ofdtest.Signing{Value: value(t, a, ofdtest.V4), DateTime: "2025-01-03 00:00:07"},
+		},
+		{
+			name:   "another property",
+			form:   "v4",
+			defect: "propertyInfo does not name the Signature.xml",
+			s: ofdtest.Signing{
+				Value: sealed(ofdtest.Seal{}, ofdtest.Value{Form: ofdtest.V4, Property: "/elsewhere"}),
+			},
+		},
 		{name: "message detached", form: "message", s: ofdtest.Signing{Value: message(ofdtest.Value{})}},
-		{name: "message attributes", form: "message", s: ofdtest.Signing{Value: message(ofdtest.Value{Attributes: true})}},
-		{name: "message attributes out of order", form: "message", s: ofdtest.Signing{Value: message(ofdtest.Value{Attributes: true, Unsorted: true})}},
-		{name: "message attached", form: "message", s: ofdtest.Signing{Value: message(ofdtest.Value{Attached: true, Attributes: true})}},
-		{name: "message of a digest, raw", form: "message", defect: "raw-signature", s: ofdtest.Signing{Value: message(ofdtest.Value{AttachedDigest: true, Raw: true})}},
-		{name: "message without a certificate", form: "message", s: ofdtest.Signing{Value: message(ofdtest.Value{NoCertificate: true})}},
+		{
+			name: "message attributes",
+			form: "message",
+			s:    ofdtest.Signing{Value: message(ofdtest.Value{Attributes: true})},
+		},
+		{
+			name: "message attributes out of order",
+			form: "message",
+			s:    ofdtest.Signing{Value: message(ofdtest.Value{Attributes: true, Unsorted: true})},
+		},
+		{
+			name: "message attached",
+			form: "message",
+			s:    ofdtest.Signing{Value: message(ofdtest.Value{Attached: true, Attributes: true})},
+		},
+		{
+			name:   "message of a digest, raw",
+			form:   "message",
+			defect: "raw-signature",
+			s:      ofdtest.Signing{Value: message(ofdtest.Value{AttachedDigest: true, Raw: true})},
+		},
+		{
+			name: "message without a certificate",
+			form: "message",
+			s:    ofdtest.Signing{Value: message(ofdtest.Value{NoCertificate: true})},
+		},
 		{name: "bare", form: "bare", s: ofdtest.Signing{Value: value(t, a, ofdtest.Bare)}},
-		{name: "bare raw", form: "bare", defect: "raw-signature", s: ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Bare, Signer: a.Signer, Raw: true}}},
+		{
+			name:   "bare raw",
+			form:   "bare",
+			defect: "raw-signature",
+			s:      ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Bare, Signer: a.Signer, Raw: true}},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := verify(t, ofdtest.Document("ZZBH", "1").Sign(t, c.s).Zip(t), trusting(a))
 			s := &r.Signatures[0]
 			if r.Outcome() != sealcheck.Passed || s.Form != c.form || !r.MetadataCovered || len(s.Uncovered) > 0 {
-				t.Errorf("Verify = %v, form %s, metadata covered %v, uncovered %v; want passed, %s; checks %v", r.Outcome(), s.Form, r.MetadataCovered, s.Uncovered, c.form, s.Checks)
+				t.Errorf("Verify = %v, form %s, metadata covered %v, uncovered %v; want passed, %s; checks %v",
+					r.Outcome(), s.Form, r.MetadataCovered, s.Uncovered, c.form, s.Checks)
 			}
 			if (c.defect != "" && !slices.Contains(s.Defects, c.defect)) || (c.defect == "" && len(s.Defects) > 0) {
 				t.Errorf("defects %v, want %q", s.Defects, c.defect)
@@ -165,14 +280,66 @@ func TestFlow(t *testing.T) {
 		want  sealcheck.Outcome
 		code  sealcheck.Code
 	}{
-		{name: "page altered", s: with(nothing), after: edit("Doc_0/Pages/Page_0/Content.xml"), step: sealcheck.StepReferences, want: sealcheck.Failed, code: sealcheck.CodeAltered},
-		{name: "entry file altered", s: with(nothing), after: edit("OFD.xml"), step: sealcheck.StepReferences, want: sealcheck.Failed, code: sealcheck.CodeAltered},
-		{name: "Signature.xml altered", s: with(nothing), after: edit("Doc_0/Signs/Sign_0/Signature.xml"), step: sealcheck.StepContent, want: sealcheck.Failed, code: sealcheck.CodeContentDiffers},
-		{name: "reference to nothing", s: ofdtest.Signing{Value: v4, Extra: []string{"/Doc_0/nothing.xml"}}, step: sealcheck.StepReferences, want: sealcheck.Failed, code: sealcheck.CodeReferenceMissing},
-		{name: "reference out of the package", s: ofdtest.Signing{Value: v4, Extra: []string{"../../../../etc/passwd"}}, step: sealcheck.StepReferences, want: sealcheck.Failed, code: sealcheck.CodeReferenceMissing},
-		{name: "no reference", s: ofdtest.Signing{Value: v4, Cover: func(string) bool { return false }}, step: sealcheck.StepReferences, want: sealcheck.Failed, code: sealcheck.CodeNoReferences},
-		{name: "page not covered", s: ofdtest.Signing{Value: v4, Cover: func(n string) bool { return n == "OFD.xml" }}, step: sealcheck.StepCoverage, want: sealcheck.Unknown, code: sealcheck.CodePartiallyCovered},
-		{name: "file added", s: with(nothing), after: func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Res/new.png", []byte("x")) }, step: sealcheck.StepCoverage, want: sealcheck.Unknown, code: sealcheck.CodePartiallyCovered},
+		{
+			name:  "page altered",
+			s:     with(nothing),
+			after: edit("Doc_0/Pages/Page_0/Content.xml"),
+			step:  sealcheck.StepReferences,
+			want:  sealcheck.Failed,
+			code:  sealcheck.CodeAltered,
+		},
+		{
+			name:  "entry file altered",
+			s:     with(nothing),
+			after: edit("OFD.xml"),
+			step:  sealcheck.StepReferences,
+			want:  sealcheck.Failed,
+			code:  sealcheck.CodeAltered,
+		},
+		{
+			name:  "Signature.xml altered",
+			s:     with(nothing),
+			after: edit("Doc_0/Signs/Sign_0/Signature.xml"),
+			step:  sealcheck.StepContent,
+			want:  sealcheck.Failed,
+			code:  sealcheck.CodeContentDiffers,
+		},
+		{
+			name: "reference to nothing",
+			s:    ofdtest.Signing{Value: v4, Extra: []string{"/Doc_0/nothing.xml"}},
+			step: sealcheck.StepReferences,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeReferenceMissing,
+		},
+		{
+			name: "reference out of the package",
+			s:    ofdtest.Signing{Value: v4, Extra: []string{"../../../../etc/passwd"}},
+			step: sealcheck.StepReferences,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeReferenceMissing,
+		},
+		{
+			name: "no reference",
+			s:    ofdtest.Signing{Value: v4, Cover: func(string) bool { return false }},
+			step: sealcheck.StepReferences,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeNoReferences,
+		},
+		{
+			name: "page not covered",
+			s:    ofdtest.Signing{Value: v4, Cover: func(n string) bool { return n == "OFD.xml" }},
+			step: sealcheck.StepCoverage,
+			want: sealcheck.Unknown,
+			code: sealcheck.CodePartiallyCovered,
+		},
+		{
+			name:  "file added",
+			s:     with(nothing),
+			after: func(f ofdtest.Files) ofdtest.Files { return f.With("Doc_0/Res/new.png", []byte("x")) },
+			step:  sealcheck.StepCoverage,
+			want:  sealcheck.Unknown,
+			code:  sealcheck.CodePartiallyCovered,
+		},
 		{
 			name: "vendor file beside the signature",
 			s:    with(nothing),
@@ -182,35 +349,219 @@ func TestFlow(t *testing.T) {
 			step: sealcheck.StepCoverage,
 			want: sealcheck.Passed,
 		},
-		{name: "SHA-256 references under SM2", s: ofdtest.Signing{Value: v4, CheckMethod: "SHA-256"}, step: sealcheck.StepReferences, want: sealcheck.Unknown, code: sealcheck.CodeCheckMethod},
-		{name: "MD5 check method", s: ofdtest.Signing{Value: v4, CheckMethod: "MD5"}, step: sealcheck.StepReferences, want: sealcheck.Unknown, code: sealcheck.CodeCheckMethod},
-		{name: "other data hash", s: with(func(v *ofdtest.Value) { v.DataHash = make([]byte, 32) }), step: sealcheck.StepContent, want: sealcheck.Failed, code: sealcheck.CodeContentDiffers},
-		{name: "short data hash", s: with(func(v *ofdtest.Value) { v.DataHash = []byte{} }), step: sealcheck.StepContent, want: sealcheck.Failed, code: sealcheck.CodeContentDiffers},
-		{name: "RSA algorithm named", s: with(func(v *ofdtest.Value) { v.Algorithm = stdasn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 11} }), step: sealcheck.StepSignature, want: sealcheck.Unknown, code: sealcheck.CodeAlgorithm},
-		{name: "another key signed", s: with(func(v *ofdtest.Value) { v.Signer.Key = stranger.Signer.Key }), step: sealcheck.StepSignature, want: sealcheck.Failed, code: sealcheck.CodeSignatureInvalid},
-		{name: "signed in the future", s: with(func(v *ofdtest.Value) { v.Time = ofdtest.Now + day }), step: sealcheck.StepTime, want: sealcheck.Failed, code: sealcheck.CodeTimeFuture},
-		{name: "signer barred", s: with(nothing), trust: standing(a.Signer, ofdtest.Signed, credential.Barred), step: sealcheck.StepSigner, want: sealcheck.Failed, code: sealcheck.CodeKeyBarred},
-		{name: "signer lapsed", s: with(nothing), trust: standing(a.Signer, ofdtest.Signed, credential.Lapsed), step: sealcheck.StepSigner, want: sealcheck.Unknown, code: sealcheck.CodeKeyLapsed},
-		{name: "maker barred", s: seal(ofdtest.Seal{Created: ofdtest.Begin + day}), trust: standing(a.Maker, ofdtest.Begin+day, credential.Barred), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeKeyBarred},
-		{name: "nobody judges keys", s: with(nothing), trust: func(tr *sealcheck.Trust) { tr.KeyStatus = nil }, step: sealcheck.StepSigner, want: sealcheck.Unknown, code: sealcheck.CodeKeyUndecided},
-		{name: "seal forged", s: seal(ofdtest.Seal{Forge: true}), step: sealcheck.StepSealMaker, want: sealcheck.Failed, code: sealcheck.CodeMakerInvalid},
-		{name: "seal dated before its maker", s: seal(ofdtest.Seal{Created: ofdtest.Begin - day}), step: sealcheck.StepSealMaker, want: sealcheck.Passed},
-		{name: "seal not yet valid", s: seal(ofdtest.Seal{From: ofdtest.Signed + credential.ZoneError + 1}), step: sealcheck.StepSealTime, want: sealcheck.Failed, code: sealcheck.CodeSealNotInForce},
-		{name: "seal ended before", s: seal(ofdtest.Seal{Until: ofdtest.Signed - credential.ZoneError - 1}), step: sealcheck.StepSealTime, want: sealcheck.Failed, code: sealcheck.CodeSealNotInForce},
-		{name: "seal begins within the error of a time zone", s: seal(ofdtest.Seal{From: ofdtest.Signed + credential.ZoneError}), step: sealcheck.StepSealTime, want: sealcheck.Unknown, code: sealcheck.CodeZoneUnclear},
-		{name: "seal ended since", s: seal(ofdtest.Seal{Until: ofdtest.Signed}), step: sealcheck.StepSealTime, want: sealcheck.Passed, code: sealcheck.CodeSealExpiredSince},
-		{name: "signer not in the seal", s: seal(ofdtest.Seal{Signers: [][]byte{stranger.Signer.Certificate.Raw}}), step: sealcheck.StepSealSigner, want: sealcheck.Failed, code: sealcheck.CodeSignerNotListed},
-		{name: "critical extension", s: seal(ofdtest.Seal{Extensions: 1, Critical: true}), step: sealcheck.StepStructure, want: sealcheck.Unknown, code: sealcheck.CodeUnsupported},
-		{name: "seal lists nobody", s: seal(ofdtest.Seal{Signers: [][]byte{}}), step: sealcheck.StepSealSigner, want: sealcheck.Failed, code: sealcheck.CodeSignerNotListed},
-		{name: "other seal file", s: ofdtest.Signing{Value: v4, SealFile: func(s []byte) []byte { return s[1:] }}, step: sealcheck.StepSealFile, want: sealcheck.Failed, code: sealcheck.CodeSealDiffers},
-		{name: "bare by nobody known", s: ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Bare, Signer: stranger.Signer}}, step: sealcheck.StepSigner, want: sealcheck.Unknown, code: sealcheck.CodeSignerUnknown},
-		{name: "message over other content", s: ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true}}, after: edit("Doc_0/Signs/Sign_0/Signature.xml"), step: sealcheck.StepContent, want: sealcheck.Failed, code: sealcheck.CodeContentDiffers},
-		{name: "builds on nothing", s: ofdtest.Signing{Value: v4, Relative: "s9"}, step: sealcheck.StepBase, want: sealcheck.Failed, code: sealcheck.CodeBaseNotGood},
-		{name: "value truncated", s: ofdtest.Signing{Value: v4, ValueBytes: func(v []byte) []byte { return v[:len(v)-1] }}, step: sealcheck.StepStructure, want: sealcheck.Failed, code: sealcheck.CodeMalformed},
-		{name: "value longer", s: ofdtest.Signing{Value: v4, ValueBytes: func(v []byte) []byte { return append(v, 0) }}, step: sealcheck.StepStructure, want: sealcheck.Failed, code: sealcheck.CodeMalformed},
-		{name: "value empty", s: ofdtest.Signing{Value: v4, ValueBytes: func([]byte) []byte { return nil }}, step: sealcheck.StepStructure, want: sealcheck.Failed, code: sealcheck.CodeMalformed},
-		{name: "two lists of references", s: ofdtest.Signing{Value: v4, XML: replace("</ofd:References>", `</ofd:References><ofd:References CheckMethod="SM3"/>`)}, step: sealcheck.StepStructure, want: sealcheck.Failed, code: sealcheck.CodeMalformed},
-		{name: "two signed values", s: ofdtest.Signing{Value: v4, XML: replace("</ofd:Signature>", `<ofd:SignedValue>x</ofd:SignedValue></ofd:Signature>`)}, step: sealcheck.StepStructure, want: sealcheck.Failed, code: sealcheck.CodeMalformed},
+		{
+			name: "SHA-256 references under SM2",
+			s:    ofdtest.Signing{Value: v4, CheckMethod: "SHA-256"},
+			step: sealcheck.StepReferences,
+			want: sealcheck.Unknown,
+			code: sealcheck.CodeCheckMethod,
+		},
+		{
+			name: "MD5 check method",
+			s:    ofdtest.Signing{Value: v4, CheckMethod: "MD5"},
+			step: sealcheck.StepReferences,
+			want: sealcheck.Unknown,
+			code: sealcheck.CodeCheckMethod,
+		},
+		{
+			name: "other data hash",
+			s:    with(func(v *ofdtest.Value) { v.DataHash = make([]byte, 32) }),
+			step: sealcheck.StepContent,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeContentDiffers,
+		},
+		{
+			name: "short data hash",
+			s:    with(func(v *ofdtest.Value) { v.DataHash = []byte{} }),
+			step: sealcheck.StepContent,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeContentDiffers,
+		},
+		{
+			name: "RSA algorithm named",
+			s:    with(func(v *ofdtest.Value) { v.Algorithm = stdasn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 11} }),
+			step: sealcheck.StepSignature,
+			want: sealcheck.Unknown,
+			code: sealcheck.CodeAlgorithm,
+		},
+		{
+			name: "another key signed",
+			s:    with(func(v *ofdtest.Value) { v.Signer.Key = stranger.Signer.Key }),
+			step: sealcheck.StepSignature,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeSignatureInvalid,
+		},
+		{
+			name: "signed in the future",
+			s:    with(func(v *ofdtest.Value) { v.Time = ofdtest.Now + day }),
+			step: sealcheck.StepTime,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeTimeFuture,
+		},
+		{
+			name:  "signer barred",
+			s:     with(nothing),
+			trust: standing(a.Signer, ofdtest.Signed, credential.Barred),
+			step:  sealcheck.StepSigner,
+			want:  sealcheck.Failed,
+			code:  sealcheck.CodeKeyBarred,
+		},
+		{
+			name:  "signer lapsed",
+			s:     with(nothing),
+			trust: standing(a.Signer, ofdtest.Signed, credential.Lapsed),
+			step:  sealcheck.StepSigner,
+			want:  sealcheck.Unknown,
+			code:  sealcheck.CodeKeyLapsed,
+		},
+		{
+			name:  "maker barred",
+			s:     seal(ofdtest.Seal{Created: ofdtest.Begin + day}),
+			trust: standing(a.Maker, ofdtest.Begin+day, credential.Barred),
+			step:  sealcheck.StepSealMaker,
+			want:  sealcheck.Failed,
+			code:  sealcheck.CodeKeyBarred,
+		},
+		{
+			name:  "nobody judges keys",
+			s:     with(nothing),
+			trust: func(tr *sealcheck.Trust) { tr.KeyStatus = nil },
+			step:  sealcheck.StepSigner,
+			want:  sealcheck.Unknown,
+			code:  sealcheck.CodeKeyUndecided,
+		},
+		{
+			name: "seal forged",
+			s:    seal(ofdtest.Seal{Forge: true}),
+			step: sealcheck.StepSealMaker,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeMakerInvalid,
+		},
+		{
+			name: "seal dated before its maker",
+			s:    seal(ofdtest.Seal{Created: ofdtest.Begin - day}),
+			step: sealcheck.StepSealMaker,
+			want: sealcheck.Passed,
+		},
+		{
+			name: "seal not yet valid",
+			s:    seal(ofdtest.Seal{From: ofdtest.Signed + credential.ZoneError + 1}),
+			step: sealcheck.StepSealTime,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeSealNotInForce,
+		},
+		{
+			name: "seal ended before",
+			s:    seal(ofdtest.Seal{Until: ofdtest.Signed - credential.ZoneError - 1}),
+			step: sealcheck.StepSealTime,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeSealNotInForce,
+		},
+		{
+			name: "seal begins within the error of a time zone",
+			s:    seal(ofdtest.Seal{From: ofdtest.Signed + credential.ZoneError}),
+			step: sealcheck.StepSealTime,
+			want: sealcheck.Unknown,
+			code: sealcheck.CodeZoneUnclear,
+		},
+		{
+			name: "seal ended since",
+			s:    seal(ofdtest.Seal{Until: ofdtest.Signed}),
+			step: sealcheck.StepSealTime,
+			want: sealcheck.Passed,
+			code: sealcheck.CodeSealExpiredSince,
+		},
+		{
+			name: "signer not in the seal",
+			s:    seal(ofdtest.Seal{Signers: [][]byte{stranger.Signer.Certificate.Raw}}),
+			step: sealcheck.StepSealSigner,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeSignerNotListed,
+		},
+		{
+			name: "critical extension",
+			s:    seal(ofdtest.Seal{Extensions: 1, Critical: true}),
+			step: sealcheck.StepStructure,
+			want: sealcheck.Unknown,
+			code: sealcheck.CodeUnsupported,
+		},
+		{
+			name: "seal lists nobody",
+			s:    seal(ofdtest.Seal{Signers: [][]byte{}}),
+			step: sealcheck.StepSealSigner,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeSignerNotListed,
+		},
+		{
+			name: "other seal file",
+			s:    ofdtest.Signing{Value: v4, SealFile: func(s []byte) []byte { return s[1:] }},
+			step: sealcheck.StepSealFile,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeSealDiffers,
+		},
+		{
+			name: "bare by nobody known",
+			s:    ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Bare, Signer: stranger.Signer}},
+			step: sealcheck.StepSigner,
+			want: sealcheck.Unknown,
+			code: sealcheck.CodeSignerUnknown,
+		},
+		{
+			name:  "message over other content",
+			s:     ofdtest.Signing{Value: ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true}},
+			after: edit("Doc_0/Signs/Sign_0/Signature.xml"),
+			step:  sealcheck.StepContent,
+			want:  sealcheck.Failed,
+			code:  sealcheck.CodeContentDiffers,
+		},
+		{
+			name: "builds on nothing",
+			s:    ofdtest.Signing{Value: v4, Relative: "s9"},
+			step: sealcheck.StepBase,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeBaseNotGood,
+		},
+		{
+			name: "value truncated",
+			s:    ofdtest.Signing{Value: v4, ValueBytes: func(v []byte) []byte { return v[:len(v)-1] }},
+			step: sealcheck.StepStructure,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeMalformed,
+		},
+		{
+			name: "value longer",
+			s:    ofdtest.Signing{Value: v4, ValueBytes: func(v []byte) []byte { return append(v, 0) }},
+			step: sealcheck.StepStructure,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeMalformed,
+		},
+		{
+			name: "value empty",
+			s:    ofdtest.Signing{Value: v4, ValueBytes: func([]byte) []byte { return nil }},
+			step: sealcheck.StepStructure,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeMalformed,
+		},
+		{
+			name: "two lists of references",
+			s: ofdtest.Signing{
+				Value: v4,
+				XML:   replace("</ofd:References>", `</ofd:References><ofd:References CheckMethod="SM3"/>`),
+			},
+			step: sealcheck.StepStructure,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeMalformed,
+		},
+		{
+			name: "two signed values",
+			s: ofdtest.Signing{
+				Value: v4,
+				XML:   replace("</ofd:Signature>", `<ofd:SignedValue>x</ofd:SignedValue></ofd:Signature>`),
+			},
+			step: sealcheck.StepStructure,
+			want: sealcheck.Failed,
+			code: sealcheck.CodeMalformed,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			files := ofdtest.Document().Sign(t, c.s)
@@ -225,7 +576,8 @@ func TestFlow(t *testing.T) {
 			s := &r.Signatures[0]
 			got, checked := s.Step(c.step)
 			if !checked || got != c.want || (c.code != "" && !s.Has(c.code)) {
-				t.Errorf("step %s = %v (checked %v), want %v with %q; checks %v", c.step, got, checked, c.want, c.code, s.Checks)
+				t.Errorf("step %s = %v (checked %v), want %v with %q; checks %v",
+					c.step, got, checked, c.want, c.code, s.Checks)
 			}
 			if c.want != sealcheck.Passed && r.Outcome() == sealcheck.Passed {
 				t.Error("Outcome() = passed")
@@ -249,7 +601,12 @@ func TestTimeStampInV1(t *testing.T) {
 	}
 	var b cryptobyte.Builder
 	info(&b)
-	token := ofdtest.Value{Form: ofdtest.Message, Signer: a.Signer, Attributes: true, Attached: true}.Make(t, b.BytesOrPanic())
+	token := ofdtest.Value{
+		Form:       ofdtest.Message,
+		Signer:     a.Signer,
+		Attributes: true,
+		Attached:   true,
+	}.Make(t, b.BytesOrPanic())
 	var response cryptobyte.Builder // TimeStampResp around it
 	response.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) {
 		b.AddASN1(asn1.SEQUENCE, func(b *cryptobyte.Builder) { b.AddASN1Int64(0) })
@@ -267,8 +624,12 @@ func TestTimeStampInV1(t *testing.T) {
 		v := value(t, a, ofdtest.V1)
 		v.TimeText = string(c.token)
 		s := &verify(t, ofdtest.Document().Sign(t, ofdtest.Signing{Value: v}).Zip(t), trusting(a)).Signatures[0]
-		if s.SigningTime != c.want || s.TimeSource != c.source || !slices.Contains(s.Defects, "time-stamp-unproved") || s.Outcome() != sealcheck.Passed {
-			t.Errorf("%s: signing time %v from %q, defects %v, %v; want %v from %q, unproved, passed", name, s.SigningTime, s.TimeSource, s.Defects, s.Outcome(), c.want, c.source)
+		if s.SigningTime != c.want ||
+			s.TimeSource != c.source ||
+			!slices.Contains(s.Defects, "time-stamp-unproved") ||
+			s.Outcome() != sealcheck.Passed {
+			t.Errorf("%s: signing time %v from %q, defects %v, %v; want %v from %q, unproved, passed",
+				name, s.SigningTime, s.TimeSource, s.Defects, s.Outcome(), c.want, c.source)
 		}
 	}
 }
@@ -303,19 +664,23 @@ func TestSeveralSignatures(t *testing.T) {
 		t.Errorf("two signatures: %v, want both passed", got)
 	}
 	r, got := outcomes(ofdtest.Document().Sign(t, all).Sign(t, s))
-	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) || !r.Signatures[0].Has(sealcheck.CodeAppended) {
-		t.Errorf("the first over the list of signatures: %v %v, want unknown as appended, passed", got, r.Signatures[0].Checks)
+	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) ||
+		!r.Signatures[0].Has(sealcheck.CodeAppended) {
+		t.Errorf("the first over the list of signatures: %v %v, want unknown as appended, passed",
+			got, r.Signatures[0].Checks)
 	}
 	r, got = outcomes(edit("Doc_0/Signs/Signatures.xml")(ofdtest.Document().Sign(t, all)))
 	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Failed}) || !r.Signatures[0].Has(sealcheck.CodeAltered) {
 		t.Errorf("the list changed without a later signature: %v, want failed as altered", got)
 	}
 	r, got = outcomes(edit("Doc_0/Pages/Page_0/Content.xml")(ofdtest.Document().Sign(t, all)).Sign(t, s))
-	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Failed, sealcheck.Passed}) || !r.Signatures[0].Has(sealcheck.CodeAltered) {
+	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Failed, sealcheck.Passed}) ||
+		!r.Signatures[0].Has(sealcheck.CodeAltered) {
 		t.Errorf("a page changed between: %v, want failed as altered, passed", got)
 	}
 	r, got = outcomes(ofdtest.Document().Sign(t, s).With("Doc_0/Annots/a.xml", []byte("<a/>")).Sign(t, s))
-	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) || !r.Signatures[0].Has(sealcheck.CodeAppended) {
+	if !slices.Equal(got, []sealcheck.Outcome{sealcheck.Unknown, sealcheck.Passed}) ||
+		!r.Signatures[0].Has(sealcheck.CodeAppended) {
 		t.Errorf("a file added between: %v, want unknown as appended, passed", got)
 	}
 	based := s
@@ -349,8 +714,12 @@ func TestMetadata(t *testing.T) {
 		{"zzbs", " ZZBFRQ ", "ZZYXQJZRQ:"},
 	} {
 		m := read(names[0], id, names[1], "2024-03-01", names[2], "20270228")
-		if m == nil || m.TypeCode != "11100000000013338W011" || m.AuthorityCode != "11430000006122244L" || len(m.Defects) > 0 ||
-			m.Issued.String() != "2024-02-29T16:00:00Z" || m.Until.String() != "2027-02-28T15:59:59Z" {
+		if m == nil ||
+			m.TypeCode != "11100000000013338W011" ||
+			m.AuthorityCode != "11430000006122244L" ||
+			len(m.Defects) > 0 ||
+			m.Issued.String() != "2024-02-29T16:00:00Z" ||
+			m.Until.String() != "2027-02-28T15:59:59Z" {
 			t.Errorf("metadata under %v = %+v", names, m)
 		}
 	}
@@ -390,11 +759,31 @@ func TestMetadata(t *testing.T) {
 		kind, authority string
 	}{
 		{"a region in place of the issuer", []string{"ZZBS", region}, "11100000MB03271699022", "340100"},
-		{"the same, and the issuer's own code", []string{"ZZBS", region, "ZZBFJGDM", "11430000006122244L"}, "11100000MB03271699022", "11430000006122244L"},
-		{"a mistyped code beside a sound one", []string{"ZZBS", id, "ZZBFJGDM", "11430000006122244X"}, "11100000000013338W011", "11430000006122244L"},
+		{
+			"the same, and the issuer's own code",
+			[]string{"ZZBS", region, "ZZBFJGDM", "11430000006122244L"},
+			"11100000MB03271699022",
+			"11430000006122244L",
+		},
+		{
+			"a mistyped code beside a sound one",
+			[]string{"ZZBS", id, "ZZBFJGDM", "11430000006122244X"},
+			"11100000000013338W011",
+			"11430000006122244L",
+		},
 		{"a local type code", []string{"ZZBS", id, "ZZLXDM", "0102"}, "11100000000013338W011", "11430000006122244L"},
-		{"a wrong check character", []string{"ZZBS", id[:len(id)-1] + "V"}, "11100000000013338W011", "11430000006122244L"},
-		{"the type's name", []string{"ZZBS", id, "CertificateType", "安管人员考核合格证"}, "11100000000013338W011", "11430000006122244L"},
+		{
+			"a wrong check character",
+			[]string{"ZZBS", id[:len(id)-1] + "V"},
+			"11100000000013338W011",
+			"11430000006122244L",
+		},
+		{
+			"the type's name",
+			[]string{"ZZBS", id, "CertificateType", "安管人员考核合格证"},
+			"11100000000013338W011",
+			"11430000006122244L",
+		},
 	} {
 		m := read(c.pairs...)
 		if m == nil || m.TypeCode != c.kind || m.AuthorityCode != c.authority || m.Contradicts() {
@@ -423,7 +812,10 @@ func TestMetadata(t *testing.T) {
 	if m := read("有效期截止日期", "长期"); m == nil || m.Until != 0 || len(m.Defects) > 0 {
 		t.Errorf("an expiry 长期 = %+v, want none", m)
 	}
-	side := ofdtest.Document().With("Doc_0/CuslomDatas.xml", []byte(`<CuslomDatas><CuslomData Name="ZZBS">`+id+`</CuslomData></CuslomDatas>`))
+	side := ofdtest.Document().With(
+		"Doc_0/CuslomDatas.xml",
+		[]byte(`<CuslomDatas><CuslomData Name="ZZBS">`+id+`</CuslomData></CuslomDatas>`),
+	)
 	m := verify(t, side.Zip(t), sealcheck.Trust{}).Metadata
 	if m == nil || m.File != "/Doc_0/CuslomDatas.xml" || m.Identifier != id {
 		t.Errorf("metadata in a file of its own, with the misspelt names = %+v", m)

@@ -105,9 +105,15 @@ func scanTexts(data []byte, b *budget.Budget, what string, maxText int, begin, e
 				return malformed("%s has two roots", what)
 			}
 			elements++
-			if elements > maxElements || len(open) == maxDepth || len(t.Attr) > maxAttrs || len(t.Name.Local) > maxNameSize {
-				return trust.Refuse(trust.TooLarge, "%s has more than %d elements, %d levels, %d attributes, or %d bytes in a name",
-					what, maxElements, maxDepth, maxAttrs, maxNameSize)
+			if elements > maxElements ||
+				len(open) == maxDepth ||
+				len(t.Attr) > maxAttrs ||
+				len(t.Name.Local) > maxNameSize {
+				return trust.Refuse(
+					trust.TooLarge,
+					"%s has more than %d elements, %d levels, %d attributes, or %d bytes in a name",
+					what, maxElements, maxDepth, maxAttrs, maxNameSize,
+				)
 			}
 			if err := b.Take(1+len(t.Attr), budget.Element); err != nil {
 				return err

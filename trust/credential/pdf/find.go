@@ -84,7 +84,10 @@ func (f field) below(d objects.Dict) field {
 // tree visits an array of fields, pages or annotations, and all below them.
 func (w *walk) tree(nodes objects.Object, role objects.Name, above field, depth int) {
 	if depth > objects.MaxDepth {
-		w.damage = cmp.Or(w.damage, trust.Refuse(trust.Malformed, "the pages or fields of the PDF are nested too deeply"))
+		w.damage = cmp.Or(
+			w.damage,
+			trust.Refuse(trust.Malformed, "the pages or fields of the PDF are nested too deeply"),
+		)
 		return
 	}
 	if !w.first(nodes, role+"[]") {
@@ -128,7 +131,11 @@ func (w *walk) field(f field) {
 	s, ok := spanOf(numbers)
 	value := as[objects.String](w, d.Get("Contents"))
 	switch {
-	case !ok || !value.Hex || s.from != value.Start || s.to != value.End || (s.end != w.size && !w.f.EndsRevision(s.end)):
+	case !ok ||
+		!value.Hex ||
+		s.from != value.Start ||
+		s.to != value.End ||
+		(s.end != w.size && !w.f.EndsRevision(s.end)):
 		w.unframed++
 	case w.has(s):
 	case len(w.framed) == maxRanges:
@@ -136,7 +143,12 @@ func (w *walk) field(f field) {
 	case w.encrypted(): // its date and its fields are ciphertext
 		w.framed = append(w.framed, signature{span: s, value: value.Value})
 	default:
-		w.framed = append(w.framed, signature{s, value.Value, parseDate(as[objects.String](w, d.Get("M")).Value), d.Get(CopyName)})
+		w.framed = append(w.framed, signature{
+			s,
+			value.Value,
+			parseDate(as[objects.String](w, d.Get("M")).Value),
+			d.Get(CopyName),
+		})
 	}
 }
 

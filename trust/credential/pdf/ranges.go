@@ -18,7 +18,8 @@ const (
 	maxHashed = 48 << 20 // bytes of all ranges together: half the budget of a request
 )
 
-var errTooManyRanges = trust.Refuse(trust.TooLarge, "the PDF has more than %d byte ranges, or more than %d MiB in them", maxRanges, maxHashed>>20)
+var errTooManyRanges = trust.Refuse(trust.TooLarge, "the PDF has more than %d byte ranges, or more than %d MiB in them",
+	maxRanges, maxHashed>>20)
 
 // A span is the byte range [0 from to end−to]: all bytes before end, except for the gap from from to to.
 type span struct{ from, to, end int }

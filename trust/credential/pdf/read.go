@@ -63,10 +63,13 @@ func (r *reader) read() (*credential.Credential, error) {
 		return nil, err
 	}
 	w := find(r.file, r.budget)
-	for _, s := range slices.Backward(spans) { // an update can drop a signature from the form, or break the cross-references
+	// an update can drop a signature from the form, or break the cross-references
+	for _, s := range slices.Backward(spans) {
 		if s.end < len(r.file) && s.delimited(r.file) && !w.has(s) {
 			earlier := find(r.file[:s.end], r.budget)
-			w.framed = append(w.framed, slices.DeleteFunc(earlier.framed, func(e signature) bool { return w.has(e.span) })...)
+			w.framed = append(w.framed, slices.DeleteFunc(earlier.framed, func(e signature) bool {
+				return w.has(e.span)
+			})...)
 		}
 	}
 	slices.SortFunc(w.framed, func(a, b signature) int { return a.compare(b.span) })
@@ -97,7 +100,9 @@ func (r *reader) read() (*credential.Credential, error) {
 // whyNone returns why a file has no signature that frames its value.
 func (r *reader) whyNone(w *walk, declared []declaration) error {
 	beyond := func(d declaration) bool { return d.end > len(r.file) && d.from < len(r.file) && r.file[d.from] == '<' }
-	lacksLineEnd := func(d declaration) bool { return beyond(d) && d.delimited(r.file) && d.end-len(r.file) <= len("\r\n") }
+	lacksLineEnd := func(d declaration) bool {
+		return beyond(d) && d.delimited(r.file) && d.end-len(r.file) <= len("\r\n")
+	}
 	displaced := func(d declaration) bool { return !d.delimited(r.file) || d.end != len(r.file) }
 	switch {
 	case w.encrypted():

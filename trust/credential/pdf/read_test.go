@@ -38,19 +38,31 @@ func TestReadFindsTheSignature(t *testing.T) {
 	seal := sealer(t)
 	catalog := func(more string) string { return "<</Type/Catalog/Pages 2 0 R" + more + ">>" }
 	for name, place := range map[string]pdfbuild.Signature{
-		"a form field":                  {},
-		"an annotation":                 {Annotation: true, Filter: "BJCA.PKILib", SubFilter: "BJCA.pkcs7.detached"},
-		"a gap of 80 KB":                {Room: 40_000},
-		"a field on no page":            {With: objects{pdfbuild.PageObject: "<</Type/Page>>"}},
-		"a second range in the catalog": {Annotation: true, With: objects{pdfbuild.CatalogObject: catalog("/ByteRange[0 10 20 30]")}},
-		"a page tree with a circle":     {Annotation: true, With: objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[2 0 R 3 0 R 2 0 R]>>"}},
-		"a damaged page beside it":      {Annotation: true, With: objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[30 0 R 3 0 R]>>", 30: "<</A"}},
+		"a form field":       {},
+		"an annotation":      {Annotation: true, Filter: "BJCA.PKILib", SubFilter: "BJCA.pkcs7.detached"},
+		"a gap of 80 KB":     {Room: 40_000},
+		"a field on no page": {With: objects{pdfbuild.PageObject: "<</Type/Page>>"}},
+		"a second range in the catalog": {
+			Annotation: true,
+			With:       objects{pdfbuild.CatalogObject: catalog("/ByteRange[0 10 20 30]")},
+		},
+		"a page tree with a circle": {
+			Annotation: true,
+			With:       objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[2 0 R 3 0 R 2 0 R]>>"},
+		},
+		"a damaged page beside it": {
+			Annotation: true,
+			With:       objects{pdfbuild.PagesObject: "<</Type/Pages/Kids[30 0 R 3 0 R]>>", 30: "<</A"},
+		},
 		"a type from the parent field": {With: objects{
 			pdfbuild.CatalogObject: catalog("/AcroForm<</Fields[30 0 R]>>"),
 			30:                     fmt.Sprintf("<</FT/Sig/Kids[30 0 R %d 0 R]>>", field),
 			field:                  fmt.Sprintf("<</V %d 0 R>>", value),
 		}},
-		"an empty field beside it": {Annotation: true, With: objects{pdfbuild.CatalogObject: catalog("/AcroForm<</Fields[<</FT/Sig>>]>>")}},
+		"an empty field beside it": {
+			Annotation: true,
+			With:       objects{pdfbuild.CatalogObject: catalog("/AcroForm<</Fields[<</FT/Sig>>]>>")},
+		},
 	} {
 		for _, layout := range []pdfbuild.Layout{pdfbuild.Table, pdfbuild.Streams, pdfbuild.Hybrid} {
 			if layout != pdfbuild.Table && strings.Contains(name, "damaged") {
@@ -65,7 +77,10 @@ func TestReadFindsTheSignature(t *testing.T) {
 			from, to := pdftest.Gap(file)
 			own := credential.Range{Digest: sm3.Sum(file[:from], file[to:]), End: len(file)}
 			_, intact := c.Sealed.Parties(nil)
-			if !intact || c.File.Own != own.Digest || c.File.Sealed != len(file) || !slices.Contains(c.File.Ranges, own) {
+			if !intact ||
+				c.File.Own != own.Digest ||
+				c.File.Sealed != len(file) ||
+				!slices.Contains(c.File.Ranges, own) {
 				t.Errorf("%s, layout %d: intact %v, %+v, want the whole file sealed", name, layout, intact, c.File)
 			}
 		}
@@ -94,15 +109,29 @@ func TestReadRejects(t *testing.T) {
 		file []byte
 		says string
 	}{
-		"no signature":                   {plain.Data, unsigned},
-		"text that looks like a range":   {plain.Update(objects{30: "(/ByteRange[0 10 20 30]/Contents<00>)"}).Data, unsigned},
-		"a signature that nothing names": {seal(plain, pdfbuild.Signature{With: objects{field: "<<>>"}}).Data, unsigned},
+		"no signature": {plain.Data, unsigned},
+		"text that looks like a range": {
+			plain.Update(objects{30: "(/ByteRange[0 10 20 30]/Contents<00>)"}).Data,
+			unsigned,
+		},
+		"a signature that nothing names": {
+			seal(plain, pdfbuild.Signature{With: objects{field: "<<>>"}}).Data,
+			unsigned,
+		},
 		"usage rights": {seal(plain, pdfbuild.Signature{With: objects{
 			field:                  "<<>>",
 			pdfbuild.CatalogObject: fmt.Sprintf("<</Pages 2 0 R/Perms<</UR3 %d 0 R>>>>", value),
 		}}).Data, unsigned},
-		"a document time stamp": {bytes.Replace(seal(plain, pdfbuild.Signature{Entries: "/X/12345678"}).Data, []byte("/Type/Sig/Filter/Adobe.PPKLite"), []byte("/Type/DocTimeStamp/Filter/Adob"), 1), unsigned},
-		"saved anew":            {pdftest.Rewrite(good), rewritten},
+		"a document time stamp": {
+			bytes.Replace(
+				seal(plain, pdfbuild.Signature{Entries: "/X/12345678"}).Data,
+				[]byte("/Type/Sig/Filter/Adobe.PPKLite"),
+				[]byte("/Type/DocTimeStamp/Filter/Adob"),
+				1,
+			),
+			unsigned,
+		},
+		"saved anew": {pdftest.Rewrite(good), rewritten},
 		"a range that starts late": {ranged(func(r *[4]int) {
 			r[0]++
 			r[1]--
@@ -115,12 +144,24 @@ func TestReadRejects(t *testing.T) {
 		}).Data, rewritten},
 		"a range that ends within a revision": {ranged(func(r *[4]int) { r[3] -= 20 }).Data, rewritten},
 		"a signature over a broken one":       {seal(wide, pdfbuild.Signature{}).Data, rewritten},
-		"two ranges in one dictionary":        {seal(plain, pdfbuild.Signature{Entries: "/ByteRange[0 1 2 3]"}).Data, "repeats a key"},
-		"cut short":                           {good[:len(good)-40], "cut short"},
-		"a value that is no signature":        {pdftest.Replace(good, func([]byte) []byte { return []byte{0x30, 1, 5} }), "the signature of the PDF"},
-		"a bare RSA value":                    {pdftest.Replace(good, func([]byte) []byte { return der.Octets(make([]byte, 128)) }), "not accepted: a bare RSA"},
-		"encrypted":                           {bytes.Replace(plain.Data, []byte("/Root"), []byte("/Encrypt<<>>/Root"), 1), "encrypted"},
-		"too large":                           {make([]byte, pdf.MaxFile+1), "want at most"},
+		"two ranges in one dictionary": {
+			seal(plain, pdfbuild.Signature{Entries: "/ByteRange[0 1 2 3]"}).Data,
+			"repeats a key",
+		},
+		"cut short": {good[:len(good)-40], "cut short"},
+		"a value that is no signature": {
+			pdftest.Replace(good, func([]byte) []byte { return []byte{0x30, 1, 5} }),
+			"the signature of the PDF",
+		},
+		"a bare RSA value": {
+			pdftest.Replace(good, func([]byte) []byte { return der.Octets(make([]byte, 128)) }),
+			"not accepted: a bare RSA",
+		},
+		"encrypted": {
+			bytes.Replace(plain.Data, []byte("/Root"), []byte("/Encrypt<<>>/Root"), 1),
+			"encrypted",
+		},
+		"too large": {make([]byte, pdf.MaxFile+1), "want at most"},
 	} {
 		if _, err := read(c.file); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: Read = %v, want %q", name, err, c.says)
@@ -144,7 +185,9 @@ func TestIssuerIsWhoSignedFirst(t *testing.T) {
 		}
 		issuer := got.Signer.KeyID()
 		got = got.Extend(func(next *credential.Credential) bool { return next.Signer.KeyID() == issuer })
-		if got.File.Sealed != len(c.sealed.Data) || len(got.File.Ranges) != c.ranges || got.File.Ranges[0].End != len(one.Data) {
+		if got.File.Sealed != len(c.sealed.Data) ||
+			len(got.File.Ranges) != c.ranges ||
+			got.File.Ranges[0].End != len(one.Data) {
 			t.Errorf("%d signatures: Read = %+v, %v, want %d bytes sealed", i+1, got.File, err, len(c.sealed.Data))
 		}
 	}
@@ -178,7 +221,8 @@ func TestReadSpendsItsBudget(t *testing.T) {
 }
 
 func TestSigningTime(t *testing.T) {
-	by := ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "signer")} // without attributes, so only /M has a time
+	// without attributes, so only /M has a time
+	by := ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Root(t, "signer")}
 	for written, want := range map[string]trust.Time{
 		"D:20250101000000+08'00'": ofdtest.Signed,
 		"D:20241231160000Z":       ofdtest.Signed,
@@ -191,7 +235,10 @@ func TestSigningTime(t *testing.T) {
 		"D:20250101000000 CST":    0,
 		"":                        0,
 	} {
-		f, err := pdftest.Document().Seal(pdfbuild.Signature{Entries: "/M(" + written + ")", Sign: func(signed []byte) ([]byte, error) { return by.Make(t, signed), nil }})
+		f, err := pdftest.Document().Seal(pdfbuild.Signature{
+			Entries: "/M(" + written + ")",
+			Sign:    func(signed []byte) ([]byte, error) { return by.Make(t, signed), nil },
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -210,8 +257,13 @@ func TestEncrypted(t *testing.T) {
 		f.Data = slices.Concat(f.Data[:at], []byte("/Encrypt<<>>"), f.Data[at:])
 		return pdftest.Seal(t, f, pdftest.Signing{Value: v}).Data
 	}
-	for attributes, want := range map[bool]trust.Time{true: ofdtest.Signed, false: 0} { // without them, only /M has a time
-		c, err := read(encrypted(pdfbuild.Table, ofdtest.Value{Form: ofdtest.Message, Signer: by, Attributes: attributes}))
+	// without them, only /M has a time
+	for attributes, want := range map[bool]trust.Time{true: ofdtest.Signed, false: 0} {
+		c, err := read(encrypted(pdfbuild.Table, ofdtest.Value{
+			Form:       ofdtest.Message,
+			Signer:     by,
+			Attributes: attributes,
+		}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -219,8 +271,16 @@ func TestEncrypted(t *testing.T) {
 			t.Errorf("intact %v, issued %s, %+v, want the whole file sealed at %s", intact, c.Issued, c.File, want)
 		}
 	}
-	asCopy := ofdtest.Value{Form: ofdtest.V4, Signer: by, Seal: ofdtest.Seal{Version: 4, Maker: by}.Make(t), Property: pdf.CopyName}
-	for name, file := range map[string][]byte{"object streams": encrypted(pdfbuild.Streams, ofdtest.Value{Signer: by}), "a copy": encrypted(pdfbuild.Table, asCopy)} {
+	asCopy := ofdtest.Value{
+		Form:     ofdtest.V4,
+		Signer:   by,
+		Seal:     ofdtest.Seal{Version: 4, Maker: by}.Make(t),
+		Property: pdf.CopyName,
+	}
+	for name, file := range map[string][]byte{
+		"object streams": encrypted(pdfbuild.Streams, ofdtest.Value{Signer: by}),
+		"a copy":         encrypted(pdfbuild.Table, asCopy),
+	} {
 		if _, err := read(file); !errors.Is(err, credential.ErrEncrypted) {
 			t.Errorf("%s: Read = %v, want %v", name, err, credential.ErrEncrypted)
 		}

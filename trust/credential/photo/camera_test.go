@@ -57,7 +57,13 @@ type pose struct {
 
 func newPose(k kind, rng *rand.Rand) *pose {
 	within := func(most float64) float64 { return span{-most, most}.draw(rng) }
-	p := &pose{size: k.size.draw(rng), tilt: k.tilt.draw(rng) * math.Pi / 180, roll: within(0.3), lightX: within(0.25), lightY: within(0.25)}
+	p := &pose{
+		size:   k.size.draw(rng),
+		tilt:   k.tilt.draw(rng) * math.Pi / 180,
+		roll:   within(0.3),
+		lightX: within(0.25),
+		lightY: within(0.25),
+	}
 	p.axis.y, p.axis.x = math.Sincos(within(math.Pi))
 	p.bulge = math.Copysign(span{0.5, 1}.draw(rng)*k.bulge, within(1))
 	distance := focal * 4 / 3 / p.size

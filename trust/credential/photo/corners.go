@@ -63,8 +63,14 @@ func (r *runs) length() int { return r[0] + r[1] + r[2] + r[3] + r[4] }
 // crossCorner compares the runs with 1:1:3:1:1. It measures from edge to like edge, which blur and glare do not change.
 func (r *runs) crossCorner() bool {
 	all := r.length()
-	near := func(n, modules int) bool { return max(14*n-2*modules*all, 2*modules*all-14*n) <= all+10 } // half a module and 0.7 pixels
-	return all >= 7 && r[2] > max(r[0], r[4]) && near(r[0]+r[1], 2) && near(r[1]+r[2], 4) && near(r[2]+r[3], 4) && near(r[3]+r[4], 2)
+	// half a module and 0.7 pixels
+	near := func(n, modules int) bool { return max(14*n-2*modules*all, 2*modules*all-14*n) <= all+10 }
+	return all >= 7 &&
+		r[2] > max(r[0], r[4]) &&
+		near(r[0]+r[1], 2) &&
+		near(r[1]+r[2], 4) &&
+		near(r[2]+r[3], 4) &&
+		near(r[3]+r[4], 2)
 }
 
 // maxCorners ends the search for corners in one view. A sheet of 600 codes has fewer.
@@ -156,7 +162,11 @@ func merge(found []corner, c corner) []corner {
 	for i, f := range found {
 		if f.covers(c.at) {
 			share := float64(c.hits) / float64(f.hits+c.hits)
-			found[i] = corner{f.at + (c.at-f.at)*complex(share, 0), f.module + (c.module-f.module)*share, f.hits + c.hits}
+			found[i] = corner{
+				f.at + (c.at-f.at)*complex(share, 0),
+				f.module + (c.module-f.module)*share,
+				f.hits + c.hits,
+			}
 			return found
 		}
 	}

@@ -15,7 +15,10 @@ import (
 func TestCanceled(t *testing.T) {
 	ended := make(chan struct{})
 	close(ended)
-	for name, data := range map[string][]byte{"PNG": asPNG(t, code(t, text, 4)), "JPEG": asJPEG(t, code(t, text, 4), 80)} {
+	for name, data := range map[string][]byte{
+		"PNG":  asPNG(t, code(t, text, 4)),
+		"JPEG": asJPEG(t, code(t, text, 4), 80),
+	} {
 		got, err := Read(data, nil, budget.New(budget.Second, ended))
 		if got != "" || !errors.Is(err, budget.ErrEnded) {
 			t.Errorf("%s: Read = %q, %v, want %v", name, got, err, budget.ErrEnded)
@@ -48,12 +51,17 @@ func TestFrameWithoutCodeIsCheap(t *testing.T) {
 	}{
 		{"a desk", canvas(1280, 720, nil), budget.Second / 20},
 		{"a carpet", texture(1280, 720, 3), budget.Second / 6},
-		{"a desk of 3 megapixels, which is decoded only at half size", canvas(2000, 1500, nil), 2000 * 1500 * budget.Pixel},
+		{
+			"a desk of 3 megapixels, which is decoded only at half size",
+			canvas(2000, 1500, nil),
+			2000 * 1500 * budget.Pixel,
+		},
 	} {
 		b := budget.New(budget.Second, nil)
 		_, err := Read(asJPEG(t, c.img, 80), nil, b)
 		if !errors.Is(err, credential.ErrNoCode) || budget.Second-b.Left() > c.most {
-			t.Errorf("%s: Read = %v after %d ns of work, want no code after at most %d", c.name, err, budget.Second-b.Left(), c.most)
+			t.Errorf("%s: Read = %v after %d ns of work, want no code after at most %d",
+				c.name, err, budget.Second-b.Left(), c.most)
 		}
 	}
 }
@@ -61,7 +69,9 @@ func TestFrameWithoutCodeIsCheap(t *testing.T) {
 // BenchmarkPrices reports the time over the work that was charged. On the machine of package budget it should be at most 1.
 func BenchmarkPrices(b *testing.B) {
 	for name, data := range map[string][]byte{
-		"photo":        asJPEG(b, canvas(4096, 3072, map[image.Point]image.Image{{500, 500}: turned(code(b, text, 30), 20)}), 90),
+		"photo": asJPEG(b, canvas(4096, 3072, map[image.Point]image.Image{
+			{500, 500}: turned(code(b, text, 30), 20),
+		}), 90),
 		"noise":        asJPEG(b, texture(4096, 3072, 1), 90),
 		"fine texture": asJPEG(b, texture(1700, 1700, 2), 90),
 		"texture":      asJPEG(b, texture(4096, 3072, 8), 90),

@@ -42,7 +42,8 @@ func inspect(data []byte) (file, error) {
 		config = webp.DecodeConfig
 		f.open = webp.Decode
 	case JPEG:
-		passes := bytes.Count(data, []byte{0xff, 0xda}) // scans over the whole image; cameras and browsers write one to ten
+		// scans over the whole image; cameras and browsers write one to ten
+		passes := bytes.Count(data, []byte{0xff, 0xda})
 		f.open = jpeg.Decode
 		f.price = budget.Pixel + budget.Work(passes+2)*budget.Look
 		most = MaxPhoto
@@ -54,7 +55,8 @@ func inspect(data []byte) (file, error) {
 		return file{}, unreadable(err)
 	}
 	if size.Width < 1 || size.Height < 1 || size.Width > most/size.Height {
-		return file{}, trust.Refuse(trust.TooLarge, "the image has %d × %d pixels, want at most %d in total", size.Width, size.Height, most)
+		return file{}, trust.Refuse(trust.TooLarge, "the image has %d × %d pixels, want at most %d in total",
+			size.Width, size.Height, most)
 	}
 	f.width = size.Width
 	f.height = size.Height

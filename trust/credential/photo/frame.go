@@ -83,7 +83,10 @@ func (p *plane) legs(corners []corner) [][]leg {
 		for j, b := range corners[:i] {
 			line := b.at - a.at
 			distance := cmplx.Abs(line)
-			if a.module >= 2.2*b.module || b.module >= 2.2*a.module || distance <= 7*a.module || distance >= 220*a.module {
+			if a.module >= 2.2*b.module ||
+				b.module >= 2.2*a.module ||
+				distance <= 7*a.module ||
+				distance >= 220*a.module {
 				continue
 			}
 			direction := line * complex(1/distance, 0)
@@ -167,7 +170,10 @@ func (f frame) upright(from gray, size int) gray {
 			b := f.weights[0] * u
 			c := f.weights[1] * v
 			scale := 1 / (a + b + c)
-			row[x] = from.interpolate((a*real(first)+b*real(right)+c*real(down))*scale, (a*imag(first)+b*imag(right)+c*imag(down))*scale)
+			row[x] = from.interpolate(
+				(a*real(first)+b*real(right)+c*real(down))*scale,
+				(a*imag(first)+b*imag(right)+c*imag(down))*scale,
+			)
 		}
 	}
 	return g

@@ -42,7 +42,8 @@ func TestCostlyImages(t *testing.T) {
 		b := budget.New(have, nil)
 		_, err := Read(c.data, nil, b)
 		if spent := have - b.Left(); !errors.Is(err, c.want) || (c.most != 0 && spent > c.most) {
-			t.Errorf("%s (%d bytes): Read = %v after %d ns of work, want %v after at most %d", c.name, len(c.data), err, spent, c.want, c.most)
+			t.Errorf("%s (%d bytes): Read = %v after %d ns of work, want %v after at most %d",
+				c.name, len(c.data), err, spent, c.want, c.most)
 		}
 	}
 }
@@ -61,13 +62,29 @@ func TestSeveralCodes(t *testing.T) {
 	}{
 		{"a shop's code alone", code(t, shop, 4), shop},
 		{"two shops' codes", canvas(500, 250, codes{{0, 0}: code(t, shop, 4), {250, 0}: code(t, shop+"2", 4)}), ""},
-		{"beside a shop's code", canvas(600, 300, codes{{20, 20}: code(t, text, 4), {280, 10}: code(t, shop, 8)}), text},
-		{"tiny beside a shop's code", canvas(1700, 800, codes{{21, 21}: code(t, text, 2), {700, 10}: code(t, shop, 20)}), text},
+		{
+			"beside a shop's code",
+			canvas(600, 300, codes{{20, 20}: code(t, text, 4), {280, 10}: code(t, shop, 8)}),
+			text,
+		},
+		{
+			"tiny beside a shop's code",
+			canvas(1700, 800, codes{{21, 21}: code(t, text, 2), {700, 10}: code(t, shop, 20)}),
+			text,
+		},
 		{"on a carpet", carpet, text},
 		{"among 47 shops' codes", sheet(t, 8, 6), text},
 		{"two credentials", canvas(500, 250, codes{{20, 20}: code(t, text, 4), {280, 40}: code(t, second, 4)}), ""},
-		{"a large and a tiny credential", canvas(1700, 800, codes{{21, 21}: code(t, text, 2), {700, 10}: code(t, second, 16)}), ""},
-		{"the same in a large photo", canvas(2400, 800, codes{{21, 21}: code(t, text, 3), {700, 10}: code(t, second, 16)}), ""},
+		{
+			"a large and a tiny credential",
+			canvas(1700, 800, codes{{21, 21}: code(t, text, 2), {700, 10}: code(t, second, 16)}),
+			"",
+		},
+		{
+			"the same in a large photo",
+			canvas(2400, 800, codes{{21, 21}: code(t, text, 3), {700, 10}: code(t, second, 16)}),
+			"",
+		},
 		{"a dark and a light credential", canvas(500, 250, codes{{20, 20}: code(t, text, 4), {280, 40}: inverted}), ""},
 	} {
 		got, err := Read(asJPEG(t, c.img, 85), isCredential, budget.New(budget.Second, nil))

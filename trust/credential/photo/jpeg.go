@@ -39,7 +39,10 @@ func decodeHalfSize(data []byte, b *budget.Budget) (halfSize, error) {
 		case marker == 0xc0, marker == 0xc1:
 			err = p.readFrame(segment)
 		case marker > 0xc1 && marker <= 0xcf:
-			return halfSize{}, trust.Refuse(trust.TooLarge, "an image this large must be a sequential JPEG, as cameras write it")
+			return halfSize{}, trust.Refuse(
+				trust.TooLarge,
+				"an image this large must be a sequential JPEG, as cameras write it",
+			)
 		case marker == 0xda:
 			if err := p.readScanHeader(segment); err != nil {
 				return halfSize{}, err
@@ -157,7 +160,10 @@ func (p *jpegDecoder) readFrame(s []byte) error {
 
 func (p *jpegDecoder) readScanHeader(s []byte) error {
 	if len(p.components) == 0 || len(s) != 4+2*len(p.components) || int(s[0]) != len(p.components) {
-		return trust.Refuse(trust.TooLarge, "an image this large must have all colours in one scan, as cameras write it")
+		return trust.Refuse(
+			trust.TooLarge,
+			"an image this large must have all colours in one scan, as cameras write it",
+		)
 	}
 	for i := range p.components {
 		c := &p.components[i]
@@ -224,7 +230,8 @@ func (p *jpegDecoder) resume() {
 	for len(p.data) > 1 && (p.data[0] != 0xff || p.data[1] == 0 || p.data[1] == 0xff) {
 		p.data = p.data[1:] // for good, or a file without markers would be searched again for each interval
 	}
-	if len(p.data) > 1 && p.data[1] >= 0xd0 && p.data[1] <= 0xd7 && p.padded <= maxPadded { // any other marker ends the scan
+	// any other marker ends the scan
+	if len(p.data) > 1 && p.data[1] >= 0xd0 && p.data[1] <= 0xd7 && p.padded <= maxPadded {
 		p.data = p.data[2:]
 		p.padded = 0
 	}
@@ -345,7 +352,8 @@ func (p *jpegDecoder) readHuffman(s []byte) error {
 			}
 			if length <= lookupBits {
 				for i := range n << (lookupBits - length) {
-					c.short[code<<(lookupBits-length)+i] = uint16(length<<8) | uint16(c.values[at+i>>(lookupBits-length)])
+					c.short[code<<(lookupBits-length)+i] = uint16(length<<8) |
+						uint16(c.values[at+i>>(lookupBits-length)])
 				}
 			}
 			code = code + n

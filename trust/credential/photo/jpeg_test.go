@@ -36,12 +36,15 @@ func TestDecodeHalfSize(t *testing.T) {
 				for y := range got.height {
 					for x := range got.width {
 						at := 2*y*want.width + 2*x
-						mean := (int(want.pixels[at]) + int(want.pixels[at+1]) + int(want.pixels[at+want.width]) + int(want.pixels[at+want.width+1])) / 4
+						mean := (int(want.pixels[at]) + int(want.pixels[at+1]) + int(want.pixels[at+want.width]) +
+							int(want.pixels[at+want.width+1])) /
+							4
 						off += abs(mean - int(got.pixels[y*got.width+x]))
 					}
 				}
 				if got.width != size.X/2 || got.height != size.Y/2 || off > 4*len(got.pixels) {
-					t.Errorf("%s of %v at quality %d: %d × %d, off by %d in all", name, size, quality, got.width, got.height, off)
+					t.Errorf("%s of %v at quality %d: %d × %d, off by %d in all",
+						name, size, quality, got.width, got.height, off)
 				}
 			}
 		}

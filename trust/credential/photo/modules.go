@@ -64,7 +64,8 @@ func (g *grid) read(d drift, pay afford) string {
 	for _, sharpening := range []float32{0.6, 0, 2} { // blur mixes a module with its four neighbours, which this undoes
 		dark := func(x, y int) bool {
 			i := (y+1)*width + x + 1
-			return shades[i]+sharpening*(shades[i]-(shades[i-1]+shades[i+1]+shades[i-width]+shades[i+width])/4) < means[i]
+			return shades[i]+
+				sharpening*(shades[i]-(shades[i-1]+shades[i+1]+shades[i-width]+shades[i+width])/4) < means[i]
 		}
 		if hasTiming(g.size, dark) && pay(g.size*g.size, decodeCost) {
 			if text := decodeModules(g.size, dark); text != "" {

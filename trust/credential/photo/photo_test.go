@@ -105,14 +105,36 @@ func TestRead(t *testing.T) {
 		{"a large code", long, asPNG(t, code(t, long, 4))},
 		{"JPEG", text, asJPEG(t, code(t, text, 6), 60)},
 		{"on a desk", text, asJPEG(t, canvas(1600, 1200, map[image.Point]image.Image{{900, 400}: small}), 85)},
-		{"small in a large photo", text, asJPEG(t, canvas(4096, 3072, map[image.Point]image.Image{{2500, 1100}: code(t, text, 8)}), 85)},
+		{
+			"small in a large photo",
+			text,
+			asJPEG(t, canvas(4096, 3072, map[image.Point]image.Image{{2500, 1100}: code(t, text, 8)}), 85),
+		},
 		{"turned by 20 degrees, noise, uneven light", text, asJPEG(t, turned(code(t, text, 6), 20), 80)},
 		{"upside down", text, asJPEG(t, turned(code(t, text, 6), 180), 80)},
-		{"light on dark", text, asPNG(t, changed(code(t, text, 6), func(p *image.Gray, x, y, _ int) byte { return ^p.GrayAt(x, y).Y }))},
-		{"in a mirror", text, asPNG(t, changed(code(t, text, 6), func(p *image.Gray, x, y, side int) byte { return p.GrayAt(side-1-x, y).Y }))},
+		{
+			"light on dark",
+			text,
+			asPNG(t, changed(code(t, text, 6), func(p *image.Gray, x, y, _ int) byte { return ^p.GrayAt(x, y).Y })),
+		},
+		{
+			"in a mirror",
+			text,
+			asPNG(t, changed(code(t, text, 6), func(p *image.Gray, x, y, side int) byte {
+				return p.GrayAt(side-1-x, y).Y
+			})),
+		},
 		{"WebP", text, asWebP(t, code(t, text, 4))},
-		{"a photo of 16 megapixels", text, asJPEG(t, canvas(4608, 3456, map[image.Point]image.Image{{2500, 1100}: code(t, text, 10)}), 85)},
-		{"the same code twice", text, asPNG(t, canvas(900, 500, map[image.Point]image.Image{{20, 20}: small, {480, 60}: small}))},
+		{
+			"a photo of 16 megapixels",
+			text,
+			asJPEG(t, canvas(4608, 3456, map[image.Point]image.Image{{2500, 1100}: code(t, text, 10)}), 85),
+		},
+		{
+			"the same code twice",
+			text,
+			asPNG(t, canvas(900, 500, map[image.Point]image.Image{{20, 20}: small, {480, 60}: small})),
+		},
 	} {
 		got, err := Read(c.data, nil, nil)
 		if err != nil || got != c.want {
@@ -210,7 +232,8 @@ func scanned(p image.Image, degrees float64) *image.Gray {
 			dy := float64(y-50) * scale
 			sum := 0
 			for _, off := range []float64{-0.7, 0.7} {
-				sum += int(code.interpolate(cos*dx+sin*dy+off, cos*dy-sin*dx+off)) + int(code.interpolate(cos*dx+sin*dy+off, cos*dy-sin*dx-off))
+				sum += int(code.interpolate(cos*dx+sin*dy+off, cos*dy-sin*dx+off)) +
+					int(code.interpolate(cos*dx+sin*dy+off, cos*dy-sin*dx-off))
 			}
 			page.SetGray(left+x, top+y, color.Gray{uint8(30 + sum/4*220/255)})
 		}
@@ -235,7 +258,11 @@ func TestReadRejects(t *testing.T) {
 		{name: "no code", data: asPNG(t, canvas(300, 200, nil)), want: credential.ErrNoCode},
 		{name: "one pixel", data: asPNG(t, canvas(1, 1, nil)), want: credential.ErrNoCode},
 		{name: "a line", data: asPNG(t, canvas(5000, 1, nil)), want: credential.ErrNoCode},
-		{name: "half a code", data: asPNG(t, canvas(200, 100, map[image.Point]image.Image{{0, 0}: code(t, text, 4)})), want: credential.ErrNoCode},
+		{
+			name: "half a code",
+			data: asPNG(t, canvas(200, 100, map[image.Point]image.Image{{0, 0}: code(t, text, 4)})),
+			want: credential.ErrNoCode,
+		},
 		{name: "two codes", data: asPNG(t, two), want: credential.ErrManyCodes},
 		{name: "two codes in a JPEG", data: asJPEG(t, two, 85), want: credential.ErrManyCodes},
 		{name: "many corners", data: asPNG(t, corners(40, 30)), want: credential.ErrNoCode},
@@ -244,12 +271,18 @@ func TestReadRejects(t *testing.T) {
 		{name: "a JPEG cut off", data: photo[:len(photo)/2], code: trust.Malformed},
 		{name: "a JPEG's beginning", data: photo[:3], code: trust.Malformed},
 		{name: "a PNG that says it has 10 million rows", data: declared(whole, 10_000_000), code: trust.TooLarge},
-		{name: "a PNG that says it has 2 thousand million rows", data: declared(whole, math.MaxInt32), code: trust.TooLarge},
+		{
+			name: "a PNG that says it has 2 thousand million rows",
+			data: declared(whole, math.MaxInt32),
+			code: trust.TooLarge,
+		},
 		{name: "too many bytes", data: append(bytes.Clone(whole), make([]byte, MaxBytes)...), code: trust.TooLarge},
 	} {
 		got, err := Read(c.data, nil, nil)
 		refusal, _ := trust.AsRefusal(err)
-		if got != "" || (c.want != nil && !errors.Is(err, c.want)) || (c.code != "" && (refusal == nil || refusal.Code != c.code)) {
+		if got != "" ||
+			(c.want != nil && !errors.Is(err, c.want)) ||
+			(c.code != "" && (refusal == nil || refusal.Code != c.code)) {
 			t.Errorf("%s: Read = %q, %v, want %v %s", c.name, got, err, c.want, c.code)
 		}
 	}

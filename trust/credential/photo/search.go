@@ -96,7 +96,9 @@ func (s *search) sweep(v view, p *plane) {
 			continue
 		}
 		near := slices.DeleteFunc(s.free(v, p.corners), func(c corner) bool { return 3*c.hits < middle.hits })
-		slices.SortFunc(near, func(a, b corner) int { return cmp.Compare(a.distance(middle.at), b.distance(middle.at)) })
+		slices.SortFunc(near, func(a, b corner) int {
+			return cmp.Compare(a.distance(middle.at), b.distance(middle.at))
+		})
 		for _, c := range near[:min(len(near), maxJoined/4)] { // their partners are among the rest
 			covered[c] = true
 		}
@@ -117,7 +119,10 @@ func (s *search) free(v view, corners []corner) []corner {
 func (s *search) try(v view, frames []frame) {
 	failures := 0
 	for _, f := range frames {
-		if failures == maxFailures || s.decided() || (len(s.texts) > 0 && f.flaw > credible) || !s.afford(3*len(s.taken), compareCost) {
+		if failures == maxFailures ||
+			s.decided() ||
+			(len(s.texts) > 0 && f.flaw > credible) ||
+			!s.afford(3*len(s.taken), compareCost) {
 			return
 		}
 		placed := f.scaled(v.shrunk)
@@ -162,7 +167,8 @@ func (s *search) needsDetail(sharp bool) bool {
 		return true
 	}
 	const fine = 6 // the file's pixels along a module; larger modules have enough at half size
-	return !s.decided() && slices.ContainsFunc(s.unread, func(f frame) bool { return f.corners[0].module < fine && !s.overlaps(f) })
+	return !s.decided() &&
+		slices.ContainsFunc(s.unread, func(f frame) bool { return f.corners[0].module < fine && !s.overlaps(f) })
 }
 
 func (s *search) result() (string, error) {

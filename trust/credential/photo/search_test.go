@@ -26,14 +26,18 @@ func sheet(t testing.TB, across, down int) image.Image {
 
 // No budget, however small, turns two credentials into one.
 func TestTwoCredentialsWithLittleBudget(t *testing.T) {
-	data := asPNG(t, canvas(400, 200, map[image.Point]image.Image{{0, 0}: code(t, text, 4), {200, 0}: code(t, text+"0", 4)}))
+	data := asPNG(t, canvas(400, 200, map[image.Point]image.Image{
+		{0, 0}:   code(t, text, 4),
+		{200, 0}: code(t, text+"0", 4),
+	}))
 	for work := budget.Second / 500; ; work += budget.Second / 5000 {
 		got, err := Read(data, isCredential, budget.New(work, nil))
 		if errors.Is(err, credential.ErrManyCodes) {
 			return
 		}
 		if err == nil || work > budget.Second/10 {
-			t.Fatalf("Read with a budget of %d = %q, %v, want an error, and in the end %v", work, got, err, credential.ErrManyCodes)
+			t.Fatalf("Read with a budget of %d = %q, %v, want an error, and in the end %v",
+				work, got, err, credential.ErrManyCodes)
 		}
 	}
 }
@@ -71,7 +75,9 @@ func TestHandHeld(t *testing.T) {
 	long := "HT1:" + strings.Repeat("6BFOXN%TS3DH0YOJ58S S-W5HDC *M0II5XHC9B5G2+$N", 10)
 	flat := code(t, long, 5)
 	for name, img := range map[string]image.Image{
-		"tilted":  warped(flat, 0, func(x, y float64) (u, v float64) { return x / (1 + 0.2*x + 0.1*y), 1.2 * y / (1 + 0.2*x + 0.1*y) }),
+		"tilted": warped(flat, 0, func(x, y float64) (u, v float64) {
+			return x / (1 + 0.2*x + 0.1*y), 1.2 * y / (1 + 0.2*x + 0.1*y)
+		}),
 		"bent":    warped(flat, 0, func(x, y float64) (u, v float64) { return x + 0.03*math.Sin(3*x), y + 0.12*x*x }),
 		"blurred": warped(flat, 2, func(x, y float64) (u, v float64) { return x + 0.1*y, y - 0.1*x }),
 	} {

@@ -16,7 +16,11 @@ func TestDecodeKeepsNothingShared(t *testing.T) {
 		encode(t, licence(), key),
 		encode(t, presentation(), key, []byte{0x30, 1}, []byte{0x30, 2}),
 		qrcodetest.Pack(sign1Of(t, goodHeader(), header{}, goodClaims())),
-		"HT1:" + qrcodetest.Base45(appendStored(nil, sign1Of(t, with(goodHeader(), 4, []byte("otherkid")), header{}, goodClaims()))),
+		"HT1:" +
+			qrcodetest.Base45(appendStored(
+				nil,
+				sign1Of(t, with(goodHeader(), 4, []byte("otherkid")), header{}, goodClaims()),
+			)),
 		"HT1:" + qrcodetest.Base45(bomb(t, 5)), // rejected, but uses the same buffers
 	}
 	want := make([]*credential.Credential, len(texts))

@@ -77,7 +77,8 @@ func TestConformanceLayers(t *testing.T) {
 func (c *layersCase) observe(t *testing.T, file string) map[string]bool {
 	flags := map[string]bool{}
 	packed, err := appendBase45Decoded(nil, c.Text[4:])
-	flags["EXPECTEDB45DECODE"] = err == nil && (c.Compressed == "" || strings.EqualFold(hex.EncodeToString(packed), c.Compressed))
+	flags["EXPECTEDB45DECODE"] = err == nil &&
+		(c.Compressed == "" || strings.EqualFold(hex.EncodeToString(packed), c.Compressed))
 	cose, err := (&scratch{compressed: packed}).inflate()
 	flags["EXPECTEDCOMPRESSION"] = err == nil && (c.COSE == "" || strings.EqualFold(hex.EncodeToString(cose), c.COSE))
 	if err != nil {
@@ -94,7 +95,8 @@ func (c *layersCase) observe(t *testing.T, file string) map[string]bool {
 		}
 		return flags
 	}
-	if c.Expected["EXPECTEDVERIFY"] { // the cases that must not verify also have faults above these layers, such as a wrong key hint
+	// the cases that must not verify also have faults above these layers, such as a wrong key hint
+	if c.Expected["EXPECTEDVERIFY"] {
 		if string(protected) == "\xA0" {
 			protected = nil // RFC 9052 section 4.4: an empty map is signed as an empty byte string
 		}
@@ -139,7 +141,12 @@ func (c *layersCase) verifies(message, signature []byte) bool {
 	half := len(signature) / 2
 	switch key := certificate.PublicKey.(type) {
 	case *ecdsa.PublicKey:
-		return ecdsa.Verify(key, sum[:], new(big.Int).SetBytes(signature[:half]), new(big.Int).SetBytes(signature[half:]))
+		return ecdsa.Verify(
+			key,
+			sum[:],
+			new(big.Int).SetBytes(signature[:half]),
+			new(big.Int).SetBytes(signature[half:]),
+		)
 	case *rsa.PublicKey:
 		return rsa.VerifyPSS(key, crypto.SHA256, sum[:], signature, nil) == nil
 	}

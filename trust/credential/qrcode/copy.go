@@ -74,7 +74,9 @@ func EncodeCopy(c *credential.Credential, key *sm2sig.PrivateKey) (string, error
 }
 
 func fitsCopy(c credential.Claim) bool {
-	return isFaceText(c.Name, MaxFaceName) && isFaceText(c.Value, MaxFaceValue) && fields.Of(c.Name) != fields.Identifier
+	return isFaceText(c.Name, MaxFaceName) &&
+		isFaceText(c.Value, MaxFaceValue) &&
+		fields.Of(c.Name) != fields.Identifier
 }
 
 // namedSeal returns the subject, the maker and the date of the first seal, or nothing. Decode rejects a seal without its maker.
@@ -128,7 +130,11 @@ func readCopyClaims(c *credential.Credential, payload []byte) string {
 		return "the original's certificate is unreadable"
 	}
 	c.Original = o
-	m := ofd.MetadataOf([]ofd.Item{{Name: "ZZLXDM", Value: c.Type}, {Name: "ZZBFJGDM", Value: c.Authority}, {Name: "ZZBS", Value: c.Identifier}})
+	m := ofd.MetadataOf([]ofd.Item{
+		{Name: "ZZLXDM", Value: c.Type},
+		{Name: "ZZBFJGDM", Value: c.Authority},
+		{Name: "ZZBS", Value: c.Identifier},
+	})
 	if m.Contradicts() { // the revocations of the identifier's own authority would miss it
 		return "the type or the authority contradicts the identifier"
 	}

@@ -22,8 +22,18 @@ func sampleCopy(t testing.TB) (*credential.Credential, ofdtest.Holder) {
 		CopyUntil:  300,
 		CopyCauses: []string{"入学"},
 		Signer:     signer.Certificate,
-		Face:       []credential.Claim{{Name: "持证主体", Value: "王𠅤明"}, {Name: "ZZBS", Value: "local-2"}, {Name: "a", Value: "\n"}},
-		Original:   &credential.Original{Signer: signer.Certificate, Issued: 100, Stamped: 110, Issuance: trust.Subject{1}, Seals: []credential.Seal{seal}},
+		Face: []credential.Claim{
+			{Name: "持证主体", Value: "王𠅤明"},
+			{Name: "ZZBS", Value: "local-2"},
+			{Name: "a", Value: "\n"},
+		},
+		Original: &credential.Original{
+			Signer:   signer.Certificate,
+			Issued:   100,
+			Stamped:  110,
+			Issuance: trust.Subject{1},
+			Seals:    []credential.Seal{seal},
+		},
 	}, signer
 }
 
@@ -38,10 +48,25 @@ func TestCopyRoundTrip(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := c.Original
-	if !c.Printout || c.Presentation || c.Handle != nil || c.Identifier != "local-1" || c.Type != "T" || c.Authority != "A" ||
-		c.Issued != 200 || c.NotBefore != 50 || c.Expires != 900 || c.CopyUntil != 300 || !slices.Equal(c.Face, want.Face[:1]) || c.Seals != nil ||
-		o.Issued != 100 || o.Issuance != want.Original.Issuance || o.Seals[0].Subject != (trust.Subject{2}) || o.Seals[0].Time != 100 ||
-		o.Stamped != 110 || o.Seals[0].Made != 40 || o.Seals[0].Maker.Digest() != signer.Certificate.Digest() {
+	if !c.Printout ||
+		c.Presentation ||
+		c.Handle != nil ||
+		c.Identifier != "local-1" ||
+		c.Type != "T" ||
+		c.Authority != "A" ||
+		c.Issued != 200 ||
+		c.NotBefore != 50 ||
+		c.Expires != 900 ||
+		c.CopyUntil != 300 ||
+		!slices.Equal(c.Face, want.Face[:1]) ||
+		c.Seals != nil ||
+		o.Issued != 100 ||
+		o.Issuance != want.Original.Issuance ||
+		o.Seals[0].Subject != (trust.Subject{2}) ||
+		o.Seals[0].Time != 100 ||
+		o.Stamped != 110 ||
+		o.Seals[0].Made != 40 ||
+		o.Seals[0].Maker.Digest() != signer.Certificate.Digest() {
 		t.Errorf("Decode = %+v with %+v, want %+v", c, o, want)
 	}
 	for name, change := range map[string]func(*credential.Credential){
@@ -74,7 +99,8 @@ func FuzzCopyClaims(f *testing.F) {
 	f.Add(c.Message[at:])
 	f.Fuzz(func(t *testing.T, rest []byte) {
 		var c credential.Credential
-		if readCopyClaims(&c, slices.Concat(copyStart, rest)) == "" && (c.Identifier == "" || c.CopyUntil <= 0 || c.Original.Signer == nil) {
+		if readCopyClaims(&c, slices.Concat(copyStart, rest)) == "" &&
+			(c.Identifier == "" || c.CopyUntil <= 0 || c.Original.Signer == nil) {
 			t.Error("accepted a copy without its marks")
 		}
 	})

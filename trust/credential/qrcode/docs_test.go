@@ -119,7 +119,9 @@ func TestDocumentedLimits(t *testing.T) {
 			t.Errorf("%s does not say %q", documentPath, want)
 		}
 	}
-	for _, stage := range []Stage{StageSize, StagePayload, StagePrefix, StageBase45, StageCompression, StageCOSE, StageClaims} {
+	for _, stage := range []Stage{
+		StageSize, StagePayload, StagePrefix, StageBase45, StageCompression, StageCOSE, StageClaims,
+	} {
 		if !strings.Contains(string(document), "`"+string(stage)+"`") {
 			t.Errorf("%s does not list %s", documentPath, stage)
 		}
@@ -196,7 +198,9 @@ func TestDocumentedRefusals(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, stage := range []Stage{StageSize, StagePayload, StagePrefix, StageBase45, StageCompression, StageCOSE, StageClaims} {
+	for _, stage := range []Stage{
+		StageSize, StagePayload, StagePrefix, StageBase45, StageCompression, StageCOSE, StageClaims,
+	} {
 		if !bytes.Contains(document, []byte("| `"+string(stage)+"` |")) {
 			t.Errorf("%s has no row for %s", documentPath, stage)
 		}

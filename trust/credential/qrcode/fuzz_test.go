@@ -77,7 +77,10 @@ func checkHT1(t *testing.T, c *credential.Credential, cose []byte) {
 	if err != nil || !bytes.Equal(again, payload) {
 		t.Errorf("writing what was read gives other claims: %x, want %x, %v", again, payload, err)
 	}
-	if len(c.Signature) != signatureSize || !bytes.HasSuffix(cose, c.Signature) || len(c.KID) != KIDSize || len(c.Chain) > MaxChain {
+	if len(c.Signature) != signatureSize ||
+		!bytes.HasSuffix(cose, c.Signature) ||
+		len(c.KID) != KIDSize ||
+		len(c.Chain) > MaxChain {
 		t.Errorf("Decode = %+v", c)
 	}
 }

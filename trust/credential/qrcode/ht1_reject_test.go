@@ -60,7 +60,10 @@ func sign1Of(t testing.TB, protected, unprotected, payload any) []byte {
 		}
 		return data
 	}
-	return marshal(cbor.Tag{Number: 18, Content: []any{marshal(protected), unprotected, marshal(payload), make([]byte, 64)}})
+	return marshal(cbor.Tag{
+		Number:  18,
+		Content: []any{marshal(protected), unprotected, marshal(payload), make([]byte, 64)},
+	})
 }
 
 func ht1Of(t testing.TB, protected, unprotected, payload any) string {
@@ -232,7 +235,10 @@ func TestHT1OtherEncodingsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	assemble := func(protected, payload string) []byte {
-		cose, err := deterministic.Marshal(cbor.Tag{Number: 18, Content: []any{[]byte(protected), header{}, []byte(payload), make([]byte, 64)}})
+		cose, err := deterministic.Marshal(cbor.Tag{
+			Number:  18,
+			Content: []any{[]byte(protected), header{}, []byte(payload), make([]byte, 64)},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -269,10 +275,21 @@ func TestHT1OtherEncodingsRejected(t *testing.T) {
 		{"byte after", append(bytes.Clone(good), 0), StageCOSE},
 		{"cut off", good[:len(good)-1], StageCOSE},
 		{"signature of 63", append(bytes.Clone(good[:len(good)-65]), good[len(good)-64:]...), StageCOSE},
-		{"signature of 65", append(bytes.Replace(good, []byte("\x58\x40\x00"), []byte("\x58\x41\x00"), 1), 0), StageCOSE},
-		{"signature length in three bytes", bytes.Replace(good, []byte("\x58\x40\x00"), []byte("\x59\x00\x40\x00"), 1), StageCOSE},
+		{
+			"signature of 65",
+			append(bytes.Replace(good, []byte("\x58\x40\x00"), []byte("\x58\x41\x00"), 1), 0),
+			StageCOSE,
+		},
+		{
+			"signature length in three bytes",
+			bytes.Replace(good, []byte("\x58\x40\x00"), []byte("\x59\x00\x40\x00"), 1),
+			StageCOSE,
+		},
 		{"detached payload", func() []byte {
-			cose, _ := deterministic.Marshal(cbor.Tag{Number: 18, Content: []any{protected, header{}, nil, make([]byte, 64)}})
+			cose, _ := deterministic.Marshal(cbor.Tag{
+				Number:  18,
+				Content: []any{protected, header{}, nil, make([]byte, 64)},
+			})
 			return cose
 		}(), StageCOSE},
 		{"length of 2^64−1", []byte("\xD2\x84\x5B\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF"), StageCOSE},
@@ -281,7 +298,11 @@ func TestHT1OtherEncodingsRejected(t *testing.T) {
 		{"alg in nine bytes", outer("\x3A\x00\x01\x11\x70", "\x3B\x00\x00\x00\x00\x00\x01\x11\x70"), StageCOSE},
 		{"label 4 in two bytes", outer("\x04\x48", "\x18\x04\x48"), StageCOSE},
 		{"kid twice", outer("\x04\x4812345678", "\x04\x4812345678\x04\x4812345678"), StageCOSE},
-		{"labels out of order", outer("\x01\x3A\x00\x01\x11\x70\x04\x4812345678", "\x04\x4812345678\x01\x3A\x00\x01\x11\x70"), StageCOSE},
+		{
+			"labels out of order",
+			outer("\x01\x3A\x00\x01\x11\x70\x04\x4812345678", "\x04\x4812345678\x01\x3A\x00\x01\x11\x70"),
+			StageCOSE,
+		},
 		{"header map in two bytes", outer("\xA3\x01", "\xB8\x03\x01"), StageCOSE},
 		{"indefinite header map", assemble("\xBF"+string(protected[1:])+"\xFF", string(payload)), StageCOSE},
 		{"byte after the header", assemble(string(protected)+"\x00", string(payload)), StageCOSE},
@@ -294,7 +315,11 @@ func TestHT1OtherEncodingsRejected(t *testing.T) {
 		{"iat twice for nbf", inner("\x05\x19\x03\x84", "\x06\x19\x03\xE8"), StageClaims},
 		{"iss twice", inner("\x05\x19\x03\x84", "\x01\x66310000"), StageClaims},
 		{"exp twice", inner("\x05\x19\x03\x84", "\x04\x19\x07\xD0"), StageClaims},
-		{"exp and nbf out of order", inner("\x04\x19\x07\xD0\x05\x19\x03\x84", "\x05\x19\x03\x84\x04\x19\x07\xD0"), StageClaims},
+		{
+			"exp and nbf out of order",
+			inner("\x04\x19\x07\xD0\x05\x19\x03\x84", "\x05\x19\x03\x84\x04\x19\x07\xD0"),
+			StageClaims,
+		},
 		{"indefinite text", inner("\x66310000", "\x7F\x66310000\xFF"), StageClaims},
 		{"iss as bytes", inner("\x66310000", "\x46310000"), StageClaims},
 		{"not UTF-8", inner("\x61v", "\x62\xC3\x28"), StageClaims},

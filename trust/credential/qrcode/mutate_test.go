@@ -46,7 +46,11 @@ func TestHT1OtherContextFails(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for aad, want := range map[string]bool{TypeHT1: true, "": false, "application/vnd.hutong.status-batch+cbor": false} {
+	for aad, want := range map[string]bool{
+		TypeHT1: true,
+		"":      false,
+		"application/vnd.hutong.status-batch+cbor": false,
+	} {
 		message, _, _ := appendSigStructure(nil, protectedOf(t, key), aad, payload)
 		if got := key.Public().VerifyRaw(message, c.Signature); got != want {
 			t.Errorf("the signature verifies under external_aad %q = %v, want %v", aad, got, want)

@@ -42,7 +42,16 @@ func TestPNG(t *testing.T) {
 }
 
 func TestPNGRejected(t *testing.T) {
-	for _, text := range []string{"", "HT1", "A", "ht1:AB", "HT1:a", "HT1:\n", "HT1:é", "HT1:" + strings.Repeat("A", MaxPrintable-3)} {
+	for _, text := range []string{
+		"",
+		"HT1",
+		"A",
+		"ht1:AB",
+		"HT1:a",
+		"HT1:\n",
+		"HT1:é",
+		"HT1:" + strings.Repeat("A", MaxPrintable-3),
+	} {
 		if _, err := PNG(text); err == nil {
 			t.Errorf("PNG(%.10q) succeeds, want an error", text)
 		}

@@ -159,7 +159,9 @@ func TestScratchReuse(t *testing.T) {
 	data := []byte(strings.Repeat("a credential, a credential, ", 20))
 	good := deflated(t, data)
 	r := &scratch{}
-	for i, packed := range [][]byte{nil, good[:1], good, good[:len(good)-3], good, {0x78, 0x9C, 0xFF}, good, appendStored(nil, data)} {
+	for i, packed := range [][]byte{
+		nil, good[:1], good, good[:len(good)-3], good, {0x78, 0x9C, 0xFF}, good, appendStored(nil, data),
+	} {
 		r.compressed = append(r.compressed[:0], packed...)
 		got, err := r.inflate()
 		wantOK := len(packed) == len(good) || len(packed) > len(data)

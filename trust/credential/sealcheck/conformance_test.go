@@ -20,8 +20,14 @@ import (
 func TestConformanceValuesOfPDFs(t *testing.T) {
 	ranges := regexp.MustCompile(`/ByteRange\s*\[\s*0\s+(\d+)\s+(\d+)\s+(\d+)`)
 	for _, name := range []string{
-		"real/sm2sign", "real/rsasign", "files/sealed-pdf/seal-z-digest-no-form", "files/sealed-pdf/seal-plain-digest", "files/sealed-pdf/cms-sm2",
-		"files/sealed-pdf/cms-sm2-twice", "files/sealed-pdf/cms-sm2-digest-inside", "files/sealed-pdf/cms-rsa-no-attributes",
+		"real/sm2sign",
+		"real/rsasign",
+		"files/sealed-pdf/seal-z-digest-no-form",
+		"files/sealed-pdf/seal-plain-digest",
+		"files/sealed-pdf/cms-sm2",
+		"files/sealed-pdf/cms-sm2-twice",
+		"files/sealed-pdf/cms-sm2-digest-inside",
+		"files/sealed-pdf/cms-rsa-no-attributes",
 	} {
 		file, err := os.ReadFile(filepath.Join(conformance.Dir(t), "..", "cases", name+".pdf"))
 		if err != nil {
@@ -39,7 +45,8 @@ func TestConformanceValuesOfPDFs(t *testing.T) {
 			value, _ := hex.DecodeString(string(file[number(1)+1 : number(2)-1]))
 			s := read(t, value, slices.Concat(file[:number(1)], file[number(2):][:number(3)]))
 			if outcome(s, sealcheck.Untrusted()) != sealcheck.Passed {
-				t.Errorf("%s: %v, want signature and content to pass", name, s.Verify(sealcheck.Untrusted(), false).Checks)
+				t.Errorf("%s: %v, want signature and content to pass",
+					name, s.Verify(sealcheck.Untrusted(), false).Checks)
 			}
 			if token, over := s.Parsed.Stamp(); token != nil {
 				if stamp, err := eseal.ParseTimeStamp(token); err != nil || !stamp.Covers(over) {

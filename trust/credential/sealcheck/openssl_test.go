@@ -75,7 +75,12 @@ func withStamp(t *testing.T, message []byte, stamp func(signature []byte) []byte
 			attribute := der.Sequence(der.OID(1, 2, 840, 113549, 1, 9, 16, 2, 14), der.Set(stamp(signature)))
 			return der.Sequence(outer.Bytes, der.Tagged(1, attribute))
 		}
-		return slices.Concat([]byte{element[0], 0x80}, bytes.TrimSuffix(outer.Bytes, last.FullBytes), rebuild(last.FullBytes, depth-1), []byte{0, 0})
+		return slices.Concat(
+			[]byte{element[0], 0x80},
+			bytes.TrimSuffix(outer.Bytes, last.FullBytes),
+			rebuild(last.FullBytes, depth-1),
+			[]byte{0, 0},
+		)
 	}
 	return rebuild(message, 4)
 }
@@ -128,7 +133,9 @@ func TestTimeStampAttribute(t *testing.T) {
 	w := newWorkshop(t)
 	a := ofdtest.NewAuthority(t, "")
 	w.write("tsa.cnf", []byte(stamperConfig))
-	w.run("req -x509 -newkey rsa:2048 -nodes -subj /CN=tsa -keyout tsa.key -out tsa.pem -addext extendedKeyUsage=critical,timeStamping")
+	w.run(
+		"req -x509 -newkey rsa:2048 -nodes -subj /CN=tsa -keyout tsa.key -out tsa.pem -addext extendedKeyUsage=critical,timeStamping",
+	)
 	stamper, err := certs.Parse(w.run("x509 -in tsa.pem -outform DER"))
 	if err != nil {
 		t.Fatal(err)
@@ -153,8 +160,12 @@ func TestTimeStampAttribute(t *testing.T) {
 		"RSA with a SHA-512 imprint": {byOpenSSL("sha512"), true, sealcheck.CodeStamped},
 		"RSA without a grant":        {byOpenSSL("sha256"), false, sealcheck.CodeStampNotCounted},
 		"a SHA-1 imprint":            {byOpenSSL("sha1"), true, sealcheck.CodeStampNotCounted},
-		"no token":                   {func([]byte) []byte { return der.Sequence(der.Int(1)) }, true, sealcheck.CodeStampNotCounted},
-		"over a different message":   {byOpenSSL("sha256", 0), true, sealcheck.CodeStampInvalid},
+		"no token": {
+			func([]byte) []byte { return der.Sequence(der.Int(1)) },
+			true,
+			sealcheck.CodeStampNotCounted,
+		},
+		"over a different message": {byOpenSSL("sha256", 0), true, sealcheck.CodeStampInvalid},
 	} {
 		value := withStamp(t, message, c.stamp)
 		checkShape(t, name, value, sealcheck.Passed)

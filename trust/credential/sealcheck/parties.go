@@ -23,7 +23,12 @@ func Parties(all []*Signature, issuer int, known []*certs.Certificate) (parties 
 		}
 		add := func(part credential.Part, c *certs.Certificate) {
 			made := part == credential.MadeSeal
-			parties = append(parties, credential.Party{Part: part, Certificate: c, Covered: made && s == own, Late: made && s.Seal.Created > c.NotAfter})
+			parties = append(parties, credential.Party{
+				Part:        part,
+				Certificate: c,
+				Covered:     made && s == own,
+				Late:        made && s.Seal.Created > c.NotAfter,
+			})
 		}
 		if s.Signer.Digest() != own.Signer.Digest() {
 			add(credential.SignedToo, s.Signer)

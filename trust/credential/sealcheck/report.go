@@ -48,13 +48,16 @@ type Code string
 
 // Finding codes.
 const (
-	CodeMalformed            Code = "malformed"
-	CodeUnsupported          Code = "unsupported"
-	CodeSignatureInvalid     Code = "signature-invalid"
-	CodeAlgorithm            Code = "algorithm-unsupported"
-	CodeSignerUnknown        Code = "signer-unknown"        // no embedded certificate, and none of Trust.Signers matches
-	CodeCertificate          Code = "certificate-malformed" // a certificate cannot be read
-	CodeKeyUnusual           Code = "key-unusual"           // this and the next three: see credential.KeyStatus
+	CodeMalformed        Code = "malformed"
+	CodeUnsupported      Code = "unsupported"
+	CodeSignatureInvalid Code = "signature-invalid"
+	CodeAlgorithm        Code = "algorithm-unsupported"
+	// no embedded certificate, and none of Trust.Signers matches
+	CodeSignerUnknown Code = "signer-unknown"
+	// a certificate cannot be read
+	CodeCertificate Code = "certificate-malformed"
+	// this and the next three: see credential.KeyStatus
+	CodeKeyUnusual           Code = "key-unusual"
 	CodeKeyUndecided         Code = "key-undecided"
 	CodeKeyLapsed            Code = "key-lapsed"
 	CodeKeyBarred            Code = "key-barred"

@@ -18,7 +18,12 @@ var document = []byte("the signed bytes of a document")
 // read parses a value with padding, over content in two parts.
 func read(t testing.TB, value, content []byte) *sealcheck.Signature {
 	t.Helper()
-	s, err := sealcheck.Read(append(slices.Clip(value), make([]byte, 9)...), eseal.NewContent(nil, content[:5], content[5:]), 0, nil)
+	s, err := sealcheck.Read(
+		append(slices.Clip(value), make([]byte, 9)...),
+		eseal.NewContent(nil, content[:5], content[5:]),
+		0,
+		nil,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,16 +62,28 @@ func shapes(t testing.TB) map[string][]byte {
 	withZ := sm3.Sum(z[:], document)
 	all := map[string][]byte{}
 	for name, v := range map[string]ofdtest.Value{
-		"seal":                         {Form: ofdtest.V4},
-		"seal with Z":                  {Form: ofdtest.V4, DataHash: withZ[:], Property: "[0 5 9 25]"},
-		"seal with Z and a time stamp": {Form: ofdtest.V4, DataHash: withZ[:], Stamp: &ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed}},
-		"message":                      {Form: ofdtest.Message},
-		"message with attributes":      {Form: ofdtest.Message, Attributes: true},
-		"message with a digest":        {Form: ofdtest.Message, AttachedDigest: true},
-		"SM3 under the OID for a key":  {Form: ofdtest.Message, Digest: []int{1, 2, 156, 10197, 1, 401, 2}},
-		"the same with attributes":     {Form: ofdtest.Message, Digest: []int{1, 2, 156, 10197, 1, 401, 2}, Attributes: true},
-		"SM3 named as the signature":   {Form: ofdtest.Message, Digest: []int{1, 2, 156, 10197, 1, 501}, Attributes: true},
-		"message with both":            {Form: ofdtest.Message, AttachedDigest: true, Attributes: true},
+		"seal":        {Form: ofdtest.V4},
+		"seal with Z": {Form: ofdtest.V4, DataHash: withZ[:], Property: "[0 5 9 25]"},
+		"seal with Z and a time stamp": {
+			Form:     ofdtest.V4,
+			DataHash: withZ[:],
+			Stamp:    &ofdtest.Stamp{By: a.Maker, Time: ofdtest.Signed},
+		},
+		"message":                     {Form: ofdtest.Message},
+		"message with attributes":     {Form: ofdtest.Message, Attributes: true},
+		"message with a digest":       {Form: ofdtest.Message, AttachedDigest: true},
+		"SM3 under the OID for a key": {Form: ofdtest.Message, Digest: []int{1, 2, 156, 10197, 1, 401, 2}},
+		"the same with attributes": {
+			Form:       ofdtest.Message,
+			Digest:     []int{1, 2, 156, 10197, 1, 401, 2},
+			Attributes: true,
+		},
+		"SM3 named as the signature": {
+			Form:       ofdtest.Message,
+			Digest:     []int{1, 2, 156, 10197, 1, 501},
+			Attributes: true,
+		},
+		"message with both": {Form: ofdtest.Message, AttachedDigest: true, Attributes: true},
 	} {
 		v.Signer = a.Signer
 		v.Seal = seal

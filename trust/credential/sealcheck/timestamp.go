@@ -44,13 +44,15 @@ func (t *Trust) stamp(token, over []byte) (at trust.Time, code Code, detail stri
 	case err != nil:
 		return 0, CodeStampNotCounted, err.Error()
 	case stamp.Time > t.Now+t.Skew:
-		return 0, CodeStampNotCounted, fmt.Sprintf("the time stamp is in the future: stamped %s, now %s", stamp.Time, t.Now)
+		return 0, CodeStampNotCounted, fmt.Sprintf("the time stamp is in the future: stamped %s, now %s",
+			stamp.Time, t.Now)
 	case t.TimeStamper == nil:
 		return 0, CodeStampNotCounted, "no time-stamping authority is given"
 	}
 	authority := t.TimeStamper(stamp.Time, stamp.IsSigner)
 	if authority == nil {
-		return 0, CodeStampNotCounted, fmt.Sprintf("its signer was not a trusted time-stamping authority at %s", stamp.Time)
+		return 0, CodeStampNotCounted, fmt.Sprintf("its signer was not a trusted time-stamping authority at %s",
+			stamp.Time)
 	}
 	switch err := stamp.Verify(authority); {
 	case err == eseal.ErrAlgorithm, !t.accepts(authority):

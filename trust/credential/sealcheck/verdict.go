@@ -73,7 +73,9 @@ func (s *Signature) AsIssuers(c *credential.Credential, defectCode string) *cred
 func (s *Signature) chain() [][]byte {
 	chain := [][]byte{s.Signer.Raw}
 	for last := s.Signer; len(chain) < maxChain && last.Issuer() != last.Subject(); {
-		i := slices.IndexFunc(s.Parsed.others, func(c *Certificate) bool { return c.CA && c.Subject() == last.Issuer() })
+		i := slices.IndexFunc(s.Parsed.others, func(c *Certificate) bool {
+			return c.CA && c.Subject() == last.Issuer()
+		})
 		if i < 0 {
 			break
 		}
@@ -110,7 +112,14 @@ func Seals(all ...*Signature) (seals []credential.Seal) {
 
 // TrustOf converts the trusted input of a verdict.
 func TrustOf(t credential.SealTrust) Trust {
-	return Trust{Now: t.Now, Skew: t.Skew, KeyStatus: t.KeyStatus, TimeStamper: t.TimeStamper, Checks: t.Checks, RSA: t.RSA}
+	return Trust{
+		Now:         t.Now,
+		Skew:        t.Skew,
+		KeyStatus:   t.KeyStatus,
+		TimeStamper: t.TimeStamper,
+		Checks:      t.Checks,
+		RSA:         t.RSA,
+	}
 }
 
 // checkedByVerdict lists the steps that package verdict performs itself for the issuer's signature.

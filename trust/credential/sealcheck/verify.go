@@ -78,7 +78,12 @@ func (s *Signature) findSigner(t *Trust) {
 			return
 		}
 	}
-	s.Record(StepSigner, Unknown, CodeSignerUnknown, "the signature has no certificate, and no given certificate matches")
+	s.Record(
+		StepSigner,
+		Unknown,
+		CodeSignerUnknown,
+		"the signature has no certificate, and no given certificate matches",
+	)
 }
 
 // checkSeal performs step f and 6.2.2 c.
@@ -103,7 +108,11 @@ func (s *Signature) checkSeal(t *Trust) {
 		default:
 			s.Record(StepSealMaker, Failed, CodeMakerInvalid, "the seal's own signature does not verify")
 		}
-		t.checkKey(s, StepSealMaker, credential.KeyUse{Part: credential.MadeSeal, Certificate: maker.Certificate, At: s.Seal.Created})
+		t.checkKey(s, StepSealMaker, credential.KeyUse{
+			Part:        credential.MadeSeal,
+			Certificate: maker.Certificate,
+			At:          s.Seal.Created,
+		})
 	}
 	switch at := s.SigningTime; {
 	case at == 0:
@@ -115,9 +124,19 @@ func (s *Signature) checkSeal(t *Trust) {
 			outcome = Unknown
 			code = CodeZoneUnclear
 		}
-		s.Record(StepSealTime, outcome, code, fmt.Sprintf("the seal is valid from %s to %s, signed %s", s.Seal.From, s.Seal.Until, at))
+		s.Record(
+			StepSealTime,
+			outcome,
+			code,
+			fmt.Sprintf("the seal is valid from %s to %s, signed %s", s.Seal.From, s.Seal.Until, at),
+		)
 	case t.Now > s.Seal.Until:
-		s.Record(StepSealTime, Passed, CodeSealExpiredSince, fmt.Sprintf("the seal expired %s, signed %s", s.Seal.Until, at))
+		s.Record(
+			StepSealTime,
+			Passed,
+			CodeSealExpiredSince,
+			fmt.Sprintf("the seal expired %s, signed %s", s.Seal.Until, at),
+		)
 	default:
 		s.Pass(StepSealTime)
 	}
@@ -125,7 +144,12 @@ func (s *Signature) checkSeal(t *Trust) {
 	case allowed:
 		s.Pass(StepSealSigner)
 	case !known:
-		s.Record(StepSealSigner, Unknown, CodeSignerListUnreadable, "the seal lists its signers by digests other than SM3")
+		s.Record(
+			StepSealSigner,
+			Unknown,
+			CodeSignerListUnreadable,
+			"the seal lists its signers by digests other than SM3",
+		)
 	default:
 		s.Record(StepSealSigner, Failed, CodeSignerNotListed, "the seal does not list the signer's certificate")
 	}

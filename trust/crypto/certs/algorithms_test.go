@@ -23,7 +23,13 @@ type standard struct {
 	key crypto.Signer
 }
 
-func newStandard(t *testing.T, name string, key crypto.Signer, issuer *standard, change func(*x509.Certificate)) *standard {
+func newStandard(
+	t *testing.T,
+	name string,
+	key crypto.Signer,
+	issuer *standard,
+	change func(*x509.Certificate),
+) *standard {
 	t.Helper()
 	template := &x509.Certificate{
 		SerialNumber:          big.NewInt(7),
@@ -76,7 +82,10 @@ func TestECKeysSignNoCredentials(t *testing.T) {
 		size := curve.Params().BitSize / 8
 		raw := append(r.FillBytes(make([]byte, size)), s.FillBytes(make([]byte, size))...)
 		_, ok := c.Algorithm()
-		if ok || c.Verify(certs.SM2, message, raw) || c.Verify(certs.RS256, message, raw) || c.Verify("", message, raw) {
+		if ok ||
+			c.Verify(certs.SM2, message, raw) ||
+			c.Verify(certs.RS256, message, raw) ||
+			c.Verify("", message, raw) {
 			t.Errorf("a %s key verifies a credential", c.KeyName())
 		}
 		if err := c.CanSign(certs.SignDocuments); !errors.Is(err, certs.ErrKeyAlgorithm) {

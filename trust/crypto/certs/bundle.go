@@ -15,7 +15,10 @@ import (
 const maxBundle = 256
 
 // signedDataTypes are the encoded content types of signed data: 1.2.840.113549.1.7.2, and 1.2.156.10197.6.1.4.2.2 of GB/T 35275.
-var signedDataTypes = []string{"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02", "\x06\x0a\x2a\x81\x1c\xcf\x55\x06\x01\x04\x02\x02"}
+var signedDataTypes = []string{
+	"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02",
+	"\x06\x0a\x2a\x81\x1c\xcf\x55\x06\x01\x04\x02\x02",
+}
 
 var errBundle = errors.New("parsing a PKCS #7 bundle: it is malformed or has no certificate")
 
@@ -27,7 +30,9 @@ func bundleIn(content []byte, form fileForm) []byte {
 		}
 		return nil
 	}
-	if slices.ContainsFunc(signedDataTypes, func(oid string) bool { return bytes.Contains(content[:min(len(content), 32)], []byte(oid)) }) {
+	if slices.ContainsFunc(signedDataTypes, func(oid string) bool {
+		return bytes.Contains(content[:min(len(content), 32)], []byte(oid))
+	}) {
 		return content
 	}
 	return nil
@@ -37,8 +42,14 @@ func bundleIn(content []byte, form fileForm) []byte {
 // first, as in a PEM chain.
 func parseBundle(s cryptobyte.String) ([]*Certificate, error) {
 	explicit := asn1.Tag(0).Constructed().ContextSpecific()
-	found := enterBER(&s, asn1.SEQUENCE) && s.SkipASN1(asn1.OBJECT_IDENTIFIER) && enterBER(&s, explicit) && enterBER(&s, asn1.SEQUENCE) &&
-		s.SkipASN1(asn1.INTEGER) && skipBER(&s, 0) && skipBER(&s, 0) && enterBER(&s, explicit)
+	found := enterBER(&s, asn1.SEQUENCE) &&
+		s.SkipASN1(asn1.OBJECT_IDENTIFIER) &&
+		enterBER(&s, explicit) &&
+		enterBER(&s, asn1.SEQUENCE) &&
+		s.SkipASN1(asn1.INTEGER) &&
+		skipBER(&s, 0) &&
+		skipBER(&s, 0) &&
+		enterBER(&s, explicit)
 	var ends, cas []*Certificate
 	for found && !s.Empty() && !bytes.HasPrefix(s, endOfContents) {
 		var der cryptobyte.String

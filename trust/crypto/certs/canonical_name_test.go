@@ -43,14 +43,34 @@ func TestNameOf(t *testing.T) {
 		a, b []byte
 		same bool
 	}{
-		{"UTF8String and PrintableString", sequence(country, part(12, "Example CA")), sequence(country, part(19, "Example CA")), true},
-		{"UTF8String and BMPString", sequence(part(12, "认证𠀀")), sequence(part(30, "\x8b\xa4\x8b\xc1\xd8\x40\xdc\x00")), true},
+		{
+			"UTF8String and PrintableString",
+			sequence(country, part(12, "Example CA")),
+			sequence(country, part(19, "Example CA")),
+			true,
+		},
+		{
+			"UTF8String and BMPString",
+			sequence(part(12, "认证𠀀")),
+			sequence(part(30, "\x8b\xa4\x8b\xc1\xd8\x40\xdc\x00")),
+			true,
+		},
 		{"UniversalString", sequence(part(12, "认")), sequence(part(28, "\x00\x00\x8b\xa4")), true},
 		{"letters and blanks", sequence(part(12, " Example \t CA ")), sequence(part(12, "example ca")), true},
-		{"attributes in another order", both(attribute(3, 12, "a"), attribute(10, 12, "b")), both(attribute(10, 19, "b"), attribute(3, 19, "a")), true},
+		{
+			"attributes in another order",
+			both(attribute(3, 12, "a"), attribute(10, 12, "b")),
+			both(attribute(10, 19, "b"), attribute(3, 19, "a")),
+			true,
+		},
 		{"an empty part", sequence(country, element(0x31, nil)), sequence(country), true},
 		{"parts in another order", sequence(country, part(12, "a")), sequence(part(12, "a"), country), false},
-		{"two parts and one of two", sequence(part(12, "a"), part(12, "b")), both(attribute(3, 12, "a"), attribute(3, 12, "b")), false},
+		{
+			"two parts and one of two",
+			sequence(part(12, "a"), part(12, "b")),
+			both(attribute(3, 12, "a"), attribute(3, 12, "b")),
+			false,
+		},
 		{"another letter", sequence(part(12, "a")), sequence(part(12, "b")), false},
 		{"capitals beyond ASCII", sequence(part(12, "É")), sequence(part(12, "é")), false},
 		{"composed and decomposed", sequence(part(12, "é")), sequence(part(12, "e\u0301")), false},

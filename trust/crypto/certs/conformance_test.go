@@ -96,7 +96,8 @@ func checkFields(t *testing.T, c *certs.Certificate, want expectation) {
 		t.Errorf("%s: SerialText = %s, want %s", want.File, c.SerialText, want.SerialHex)
 	}
 	if c.NotBefore != want.NotBefore || c.NotAfter != want.NotAfter {
-		t.Errorf("%s: validity = %v to %v, want %v to %v", want.File, c.NotBefore, c.NotAfter, want.NotBefore, want.NotAfter)
+		t.Errorf("%s: validity = %v to %v, want %v to %v",
+			want.File, c.NotBefore, c.NotAfter, want.NotBefore, want.NotAfter)
 	}
 	var usage certs.KeyUsage
 	for _, name := range want.KeyUsage {
@@ -332,7 +333,8 @@ func TestConformanceRootWithoutCertSign(t *testing.T) {
 			t.Errorf("%s: VerifiesUnder(root) = %v, want %v", want.File, got, *want.SignatureByRootKeyValid)
 		}
 		if err := c.CheckSignatureFrom(root); (err != nil) != (want.SMX509CheckSignatureFromRoot != "") {
-			t.Errorf("%s: CheckSignatureFrom(root) = %v, want an error: %q", want.File, err, want.SMX509CheckSignatureFromRoot)
+			t.Errorf("%s: CheckSignatureFrom(root) = %v, want an error: %q",
+				want.File, err, want.SMX509CheckSignatureFromRoot)
 		}
 	}
 }

@@ -170,7 +170,8 @@ func (c *CRL) readTimes(tbs *cryptobyte.String) (err error) {
 		return fmt.Errorf("reading nextUpdate: %w", err)
 	}
 	if c.ThisUpdate <= 0 || c.NextUpdate <= c.ThisUpdate {
-		return fmt.Errorf("nextUpdate %s is not after thisUpdate %s, or thisUpdate is not after 1970", c.NextUpdate, c.ThisUpdate)
+		return fmt.Errorf("nextUpdate %s is not after thisUpdate %s, or thisUpdate is not after 1970",
+			c.NextUpdate, c.ThisUpdate)
 	}
 	return nil
 }
@@ -198,7 +199,10 @@ func (c *CRL) CheckSignatureFrom(ca *Certificate) error {
 		return nil
 	}
 	if rs, _ := sm2sig.Normalize(c.signature); ca.key.sm2.SignedWithoutID(c.rawTBS, rs) {
-		return fmt.Errorf("%w: the CA signed with an empty user ID and must use 1234567812345678 (OpenSSL: -sigopt distid:1234567812345678)", ErrSignature)
+		return fmt.Errorf(
+			"%w: the CA signed with an empty user ID and must use 1234567812345678 (OpenSSL: -sigopt distid:1234567812345678)",
+			ErrSignature,
+		)
 	}
 	return c.SignatureError()
 }

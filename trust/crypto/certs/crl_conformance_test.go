@@ -71,7 +71,8 @@ func compareCRL(t *testing.T, name string, data []byte, cas []*certs.Certificate
 		t.Logf("%s: %v", name, err)
 		return
 	}
-	t.Logf("%s: %s, number %s, %d entries, part %x, defects %q", name, crl.IssuerText, crl.Number, crl.Len, crl.Part, crl.Defects)
+	t.Logf("%s: %s, number %s, %d entries, part %x, defects %q",
+		name, crl.IssuerText, crl.Number, crl.Len, crl.Part, crl.Defects)
 	other, err := smx509.ParseRevocationList(der)
 	if err != nil {
 		t.Logf("%s: the library refuses it: %v", name, err)

@@ -193,7 +193,10 @@ func (c *CRL) mergeRepeated(seed maphash.Seed, sums []uint64) error {
 		seen[serial] = &e
 	}
 	if len(c.repeated) > 0 {
-		c.Defects = append(c.Defects, fmt.Sprintf("%d serial numbers appear twice: the most severe entry applies", len(c.repeated)))
+		c.Defects = append(
+			c.Defects,
+			fmt.Sprintf("%d serial numbers appear twice: the most severe entry applies", len(c.repeated)),
+		)
 	}
 	return nil
 }

@@ -70,7 +70,8 @@ func (c *CRL) readExtension(id string, critical bool, value cryptobyte.String) e
 	case oidAuthorityKeyID:
 		var sequence, keyID cryptobyte.String
 		var present bool
-		if !value.ReadASN1(&sequence, asn1.SEQUENCE) || !sequence.ReadOptionalASN1(&keyID, &present, asn1.Tag(0).ContextSpecific()) {
+		if !value.ReadASN1(&sequence, asn1.SEQUENCE) ||
+			!sequence.ReadOptionalASN1(&keyID, &present, asn1.Tag(0).ContextSpecific()) {
 			c.Defects = append(c.Defects, "malformed authority key identifier")
 		}
 		c.AuthorityKeyID = bytes.Clone(keyID)

@@ -53,7 +53,12 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 		{SerialDER: []byte{2, 1, 8}, Revoked: date("2026-05-04"), Reason: certs.Superseded},
 		{SerialDER: []byte{2, 1, 9}, Revoked: date("2026-05-05"), Reason: certs.CessationOfOperation},
 		{SerialDER: []byte{2, 2, 0x70, 1}, Revoked: date("2026-05-03"), Reason: certs.CertificateHold},
-		{SerialDER: []byte{2, 3, 0, 0xff, 0xff}, Revoked: date("2026-05-02"), Reason: certs.KeyCompromise, Invalid: date("2026-04-01")},
+		{
+			SerialDER: []byte{2, 3, 0, 0xff, 0xff},
+			Revoked:   date("2026-05-02"),
+			Reason:    certs.KeyCompromise,
+			Invalid:   date("2026-04-01"),
+		},
 	}
 	const userID = "distid:1234567812345678"
 	for _, c := range []struct {
@@ -65,7 +70,12 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 		{"SM2", []string{"-algorithm", "SM2"}, "sm3", []string{"-sigopt", userID}},
 		{"P-256", []string{"-algorithm", "EC", "-pkeyopt", "ec_paramgen_curve:P-256"}, "sha256", nil},
 		{"RSA PKCS #1", []string{"-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"}, "sha256", nil},
-		{"RSA PSS", []string{"-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"}, "sha256", []string{"-sigopt", "rsa_padding_mode:pss", "-sigopt", "rsa_pss_saltlen:digest"}},
+		{
+			"RSA PSS",
+			[]string{"-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"},
+			"sha256",
+			[]string{"-sigopt", "rsa_padding_mode:pss", "-sigopt", "rsa_pss_saltlen:digest"},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -80,17 +90,33 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 					t.Fatalf("openssl %s: %v\n%s", strings.Join(args, " "), err, out)
 				}
 			}
-			for name, text := range map[string]string{"index.txt": revokedIndex, "crlnumber": "0FA0\n", "ca.cnf": opensslConfig} {
+			for name, text := range map[string]string{
+				"index.txt": revokedIndex,
+				"crlnumber": "0FA0\n",
+				"ca.cnf":    opensslConfig,
+			} {
 				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 					t.Fatal(err)
 				}
 			}
 			run(append([]string{"genpkey", "-out", "key.pem"}, c.key...)...)
-			run(append([]string{"req", "-x509", "-new", "-key", "key.pem", "-" + c.digest, "-subj", "/C=CN/CN=OpenSSL CA", "-days", "36500",
-				"-addext", "keyUsage=critical,keyCertSign,cRLSign", "-out", "ca.pem"}, c.sigopt...)...)
+			run(append(
+				[]string{
+					"req", "-x509", "-new", "-key", "key.pem", "-" + c.digest, "-subj", "/C=CN/CN=OpenSSL CA",
+					"-days", "36500", "-addext", "keyUsage=critical,keyCertSign,cRLSign", "-out", "ca.pem",
+				},
+				c.sigopt...,
+			)...)
 			makeCRL := func(more ...string) (*certs.CRL, error) {
-				run(slices.Concat([]string{"ca", "-gencrl", "-config", "ca.cnf", "-cert", "ca.pem", "-keyfile", "key.pem", "-md", c.digest, "-out", "crl.pem",
-					"-crl_lastupdate", "20260601000000Z", "-crl_nextupdate", "20260701000000Z"}, c.sigopt, more)...)
+				run(slices.Concat(
+					[]string{
+						"ca", "-gencrl", "-config", "ca.cnf", "-cert", "ca.pem", "-keyfile", "key.pem",
+						"-md", c.digest, "-out", "crl.pem", "-crl_lastupdate", "20260601000000Z",
+						"-crl_nextupdate", "20260701000000Z",
+					},
+					c.sigopt,
+					more,
+				)...)
 				data, err := os.ReadFile(filepath.Join(dir, "crl.pem"))
 				if err != nil {
 					t.Fatal(err)
@@ -112,7 +138,10 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 			if got := slices.Collect(crl.Entries()); !slices.EqualFunc(got, want, sameEntry) {
 				t.Errorf("entries %+v, want %+v", got, want)
 			}
-			if crl.Number != "4000" || crl.ThisUpdate != date("2026-06-01") || crl.NextUpdate != date("2026-07-01") || len(crl.Defects) > 0 {
+			if crl.Number != "4000" ||
+				crl.ThisUpdate != date("2026-06-01") ||
+				crl.NextUpdate != date("2026-07-01") ||
+				len(crl.Defects) > 0 {
 				t.Errorf("number %s, %s to %s, defects %q", crl.Number, crl.ThisUpdate, crl.NextUpdate, crl.Defects)
 			}
 			if part, err := makeCRL("-crlexts", "part"); err != nil || part.Part == nil || part.Len != len(want) {
@@ -126,7 +155,10 @@ func TestOpenSSLMakesCRLs(t *testing.T) {
 				}
 				err = crl.CheckSignatureFrom(ca)
 				if !errors.Is(err, certs.ErrSignature) || !strings.Contains(err.Error(), userID) {
-					t.Errorf("signed without a user id: CheckSignatureFrom = %v, want ErrSignature and how the CA has to sign", err)
+					t.Errorf(
+						"signed without a user id: CheckSignatureFrom = %v, want ErrSignature and how the CA has to sign",
+						err,
+					)
 				}
 			}
 			if delta, err := makeCRL("-crlexts", "delta"); err != nil || !delta.Delta || crl.Delta {
@@ -147,7 +179,12 @@ func TestOpenSSLAcceptsOurCRL(t *testing.T) {
 		ThisUpdate: date("2026-06-01"),
 		NextUpdate: date("2026-07-01"),
 		Entries: []certs.RevokedEntry{
-			{SerialDER: []byte{2, 2, 0, 0xab}, Revoked: date("2026-05-01"), Reason: certs.KeyCompromise, Invalid: date("2026-04-01")},
+			{
+				SerialDER: []byte{2, 2, 0, 0xab},
+				Revoked:   date("2026-05-01"),
+				Reason:    certs.KeyCompromise,
+				Invalid:   date("2026-04-01"),
+			},
 		},
 	}, ca.Certificate, ca.key)
 	if err != nil {
@@ -161,7 +198,14 @@ func TestOpenSSLAcceptsOurCRL(t *testing.T) {
 	if err != nil {
 		t.Fatalf("openssl crl: %v: %s", err, out)
 	}
-	for _, line := range []string{"Version 2", "SM2-with-SM3", "Serial Number: AB", "Revocation Date: May  1 00:00:00 2026", "Key Compromise", "Apr  1 00:00:00 2026 GMT"} {
+	for _, line := range []string{
+		"Version 2",
+		"SM2-with-SM3",
+		"Serial Number: AB",
+		"Revocation Date: May  1 00:00:00 2026",
+		"Key Compromise",
+		"Apr  1 00:00:00 2026 GMT",
+	} {
 		if !strings.Contains(string(out), line) {
 			t.Errorf("openssl does not show %q in\n%s", line, out)
 		}

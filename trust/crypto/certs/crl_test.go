@@ -106,42 +106,104 @@ func TestParseCRL(t *testing.T) {
 		defects []string
 	}{
 		{"empty", func(*craftedCRL) {}, nil, "7", nil},
-		{"empty list written out", func(c *craftedCRL) { c.entries = [][]byte{} }, nil, "7", []string{"present but empty"}},
+		{
+			"empty list written out",
+			func(c *craftedCRL) { c.entries = [][]byte{} },
+			nil,
+			"7",
+			[]string{"present but empty"},
+		},
 		{"reasons and dates", func(c *craftedCRL) {
 			c.entries = [][]byte{
 				entryOf([]byte{5}, "260501000000Z"),
 				entryOf([]byte{0, 0x80}, "260502000000Z", ext(21, false, []byte{10, 1, 6})),
-				entryOf([]byte{6}, "260503000000Z", ext(21, false, []byte{10, 1, 1}), ext(24, false, element(24, []byte("20260401000000Z"))), ext(23, false, oid(1, 2, 3))),
+				entryOf(
+					[]byte{6},
+					"260503000000Z",
+					ext(21, false, []byte{10, 1, 1}),
+					ext(24, false, element(24, []byte("20260401000000Z"))),
+					ext(23, false, oid(1, 2, 3)),
+				),
 			}
 		}, []certs.RevokedEntry{
 			{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")},
 			{SerialDER: []byte{2, 2, 0, 0x80}, Revoked: date("2026-05-02"), Reason: certs.CertificateHold},
-			{SerialDER: []byte{2, 1, 6}, Revoked: date("2026-05-03"), Reason: certs.KeyCompromise, Invalid: date("2026-04-01")},
+			{
+				SerialDER: []byte{2, 1, 6},
+				Revoked:   date("2026-05-03"),
+				Reason:    certs.KeyCompromise,
+				Invalid:   date("2026-04-01"),
+			},
 		}, "7", nil},
-		{"a serial number that is too long meets its certificate all the same", func(c *craftedCRL) { c.entries = [][]byte{entryOf([]byte{0, 0, 5}, "260501000000Z")} },
-			[]certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")}}, "7", []string{"1 entries: serial number is not in its shortest form"}},
-		{"negative and zero", func(c *craftedCRL) {
-			c.entries = [][]byte{entryOf([]byte{0xfb}, "260501000000Z"), entryOf([]byte{0}, "260501000000Z")}
-		}, []certs.RevokedEntry{{SerialDER: []byte{2, 1, 0xfb}, Revoked: date("2026-05-01")}, {SerialDER: []byte{2, 1, 0}, Revoked: date("2026-05-01")}},
-			"7", []string{"2 entries: serial number is negative or zero"}},
-		{"a reason that is none", func(c *craftedCRL) {
-			c.entries = [][]byte{entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 7}))}
-		}, []certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")}}, "7", []string{"1 entries: unknown reason code"}},
-		{"removeFromCRL, a date to come", func(c *craftedCRL) {
-			c.entries = [][]byte{entryOf([]byte{5}, "260602000000Z", ext(21, false, []byte{10, 1, 8}))}
-		}, []certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-06-02"), Reason: certs.RemoveFromCRL}}, "7",
-			[]string{"1 entries: removeFromCRL in a complete CRL", "1 entries: revocation date after thisUpdate"}},
+		{
+			"a serial number that is too long meets its certificate all the same",
+			func(c *craftedCRL) { c.entries = [][]byte{entryOf([]byte{0, 0, 5}, "260501000000Z")} },
+			[]certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")}},
+			"7",
+			[]string{"1 entries: serial number is not in its shortest form"},
+		},
+		{
+			"negative and zero",
+			func(c *craftedCRL) {
+				c.entries = [][]byte{entryOf([]byte{0xfb}, "260501000000Z"), entryOf([]byte{0}, "260501000000Z")}
+			},
+			[]certs.RevokedEntry{
+				{SerialDER: []byte{2, 1, 0xfb}, Revoked: date("2026-05-01")},
+				{SerialDER: []byte{2, 1, 0}, Revoked: date("2026-05-01")},
+			},
+			"7",
+			[]string{"2 entries: serial number is negative or zero"},
+		},
+		{
+			"a reason that is none",
+			func(c *craftedCRL) {
+				c.entries = [][]byte{entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 7}))}
+			},
+			[]certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01")}},
+			"7",
+			[]string{"1 entries: unknown reason code"},
+		},
+		{
+			"removeFromCRL, a date to come",
+			func(c *craftedCRL) {
+				c.entries = [][]byte{entryOf([]byte{5}, "260602000000Z", ext(21, false, []byte{10, 1, 8}))}
+			},
+			[]certs.RevokedEntry{{
+				SerialDER: []byte{2, 1, 5},
+				Revoked:   date("2026-06-02"),
+				Reason:    certs.RemoveFromCRL,
+			}},
+			"7",
+			[]string{"1 entries: removeFromCRL in a complete CRL", "1 entries: revocation date after thisUpdate"},
+		},
 		{"a serial number twice: the worst counts, once", func(c *craftedCRL) {
 			c.entries = [][]byte{
-				entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 5})), entryOf([]byte{6}, "260501000000Z"),
-				entryOf([]byte{5}, "260502000000Z", ext(21, false, []byte{10, 1, 1}), ext(24, false, element(24, []byte("20260401000000Z")))),
+				entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 5})),
+				entryOf([]byte{6}, "260501000000Z"),
+				entryOf(
+					[]byte{5},
+					"260502000000Z",
+					ext(21, false, []byte{10, 1, 1}),
+					ext(24, false, element(24, []byte("20260401000000Z"))),
+				),
 				entryOf([]byte{5}, "260503000000Z", ext(21, false, []byte{10, 1, 6})),
 			}
 		}, []certs.RevokedEntry{
-			{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01"), Reason: certs.KeyCompromise, Invalid: date("2026-04-01")},
+			{
+				SerialDER: []byte{2, 1, 5},
+				Revoked:   date("2026-05-01"),
+				Reason:    certs.KeyCompromise,
+				Invalid:   date("2026-04-01"),
+			},
 			{SerialDER: []byte{2, 1, 6}, Revoked: date("2026-05-01")},
 		}, "7", []string{"1 serial numbers appear twice"}},
-		{"no number, no key identifier", func(c *craftedCRL) { c.extensions = nil }, nil, "", []string{"no CRL number", "no authority key identifier"}},
+		{
+			"no number, no key identifier",
+			func(c *craftedCRL) { c.extensions = nil },
+			nil,
+			"",
+			[]string{"no CRL number", "no authority key identifier"},
+		},
 		{"version 1", func(c *craftedCRL) {
 			c.version = nil
 			c.extensions = nil
@@ -149,10 +211,20 @@ func TestParseCRL(t *testing.T) {
 		{"freshest CRL, and one that nobody knows", func(c *craftedCRL) {
 			c.extensions = append(c.extensions, ext(46, false, sequence()), ext(99, false, nil))
 		}, nil, "7", nil},
-		{"removeFromCRL in a delta", func(c *craftedCRL) {
-			c.extensions = append(c.extensions, ext(27, true, element(2, []byte{6})))
-			c.entries = [][]byte{entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 8}))}
-		}, []certs.RevokedEntry{{SerialDER: []byte{2, 1, 5}, Revoked: date("2026-05-01"), Reason: certs.RemoveFromCRL}}, "7", nil},
+		{
+			"removeFromCRL in a delta",
+			func(c *craftedCRL) {
+				c.extensions = append(c.extensions, ext(27, true, element(2, []byte{6})))
+				c.entries = [][]byte{entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 8}))}
+			},
+			[]certs.RevokedEntry{{
+				SerialDER: []byte{2, 1, 5},
+				Revoked:   date("2026-05-01"),
+				Reason:    certs.RemoveFromCRL,
+			}},
+			"7",
+			nil,
+		},
 		{"the largest number", func(c *craftedCRL) {
 			c.extensions[1] = ext(20, false, element(2, append([]byte{0x7f}, bytes.Repeat([]byte{0xff}, 19)...)))
 		}, nil, "730750818665451459101842416358141509827966271487", nil},
@@ -167,8 +239,13 @@ func TestParseCRL(t *testing.T) {
 		if err := got.CheckSignatureFrom(ca.Certificate); err != nil {
 			t.Errorf("%s: CheckSignatureFrom = %v, want nil", c.name, err)
 		}
-		if got.Number != c.number || got.Len != len(c.want) || got.ThisUpdate != date("2026-06-01") || got.NextUpdate != date("2026-07-01") || !bytes.Equal(got.RawIssuer, ca.RawSubject) {
-			t.Errorf("%s: number %s, %d entries, %s to %s, want number %s, %d", c.name, got.Number, got.Len, got.ThisUpdate, got.NextUpdate, c.number, len(c.want))
+		if got.Number != c.number ||
+			got.Len != len(c.want) ||
+			got.ThisUpdate != date("2026-06-01") ||
+			got.NextUpdate != date("2026-07-01") ||
+			!bytes.Equal(got.RawIssuer, ca.RawSubject) {
+			t.Errorf("%s: number %s, %d entries, %s to %s, want number %s, %d",
+				c.name, got.Number, got.Len, got.ThisUpdate, got.NextUpdate, c.number, len(c.want))
 		}
 		if entries := slices.Collect(got.Entries()); !slices.EqualFunc(entries, c.want, sameEntry) {
 			t.Errorf("%s: entries %+v, want %+v", c.name, entries, c.want)
@@ -186,7 +263,10 @@ func TestParseCRL(t *testing.T) {
 }
 
 func sameEntry(a, b certs.RevokedEntry) bool {
-	return bytes.Equal(a.SerialDER, b.SerialDER) && a.Revoked == b.Revoked && a.Reason == b.Reason && a.Invalid == b.Invalid
+	return bytes.Equal(a.SerialDER, b.SerialDER) &&
+		a.Revoked == b.Revoked &&
+		a.Reason == b.Reason &&
+		a.Invalid == b.Invalid
 }
 
 func TestParseCRLRejects(t *testing.T) {
@@ -209,33 +289,102 @@ func TestParseCRLRejects(t *testing.T) {
 		{"equal times", func(c *craftedCRL) { c.times = [][]byte{thisUpdate, thisUpdate} }, "is not after thisUpdate"},
 		{"before 1970", func(c *craftedCRL) { c.times[0] = utcTime("690101000000Z") }, "not after 1970"},
 		{"indirect", withExtension(ext(28, true, sequence([]byte{0x84, 1, 0xff}))), "an indirect CRL"},
-		{"indirect with a name", withExtension(ext(28, true, sequence(element(0xa0, element(0xa0, element(0x86, []byte("http://a")))), []byte{0x84, 1, 0xff}))), "an indirect CRL"},
-		{"attribute certificates", withExtension(ext(28, true, sequence([]byte{0x85, 1, 0xff}))), "attribute certificates"},
-		{"a part with more", withExtension(ext(28, true, sequence([]byte{0x86, 1, 0xff}))), "malformed issuingDistributionPoint"},
-		{"a part out of order", withExtension(ext(28, true, sequence([]byte{0x82, 1, 0xff}, []byte{0x81, 1, 0xff}))), "malformed issuingDistributionPoint"},
+		{
+			"indirect with a name",
+			withExtension(ext(
+				28,
+				true,
+				sequence(element(0xa0, element(0xa0, element(0x86, []byte("http://a")))), []byte{0x84, 1, 0xff}),
+			)),
+			"an indirect CRL",
+		},
+		{
+			"attribute certificates",
+			withExtension(ext(28, true, sequence([]byte{0x85, 1, 0xff}))),
+			"attribute certificates",
+		},
+		{
+			"a part with more",
+			withExtension(ext(28, true, sequence([]byte{0x86, 1, 0xff}))),
+			"malformed issuingDistributionPoint",
+		},
+		{
+			"a part out of order",
+			withExtension(ext(28, true, sequence([]byte{0x82, 1, 0xff}, []byte{0x81, 1, 0xff}))),
+			"malformed issuingDistributionPoint",
+		},
 		{"malformed part", withExtension(ext(28, true, []byte{5, 0})), "malformed issuingDistributionPoint"},
-		{"unknown critical extension", withExtension(ext(99, true, nil)), "critical extension 2.5.29.99 is not understood"},
+		{
+			"unknown critical extension",
+			withExtension(ext(99, true, nil)),
+			"critical extension 2.5.29.99 is not understood",
+		},
 		{"number twice", withExtension(number7), "2.5.29.20 appears twice"},
-		{"negative number", func(c *craftedCRL) { c.extensions[1] = ext(20, false, element(2, []byte{0x80})) }, "malformed CRL number"},
+		{
+			"negative number",
+			func(c *craftedCRL) { c.extensions[1] = ext(20, false, element(2, []byte{0x80})) },
+			"malformed CRL number",
+		},
 		{"number of 21 bytes", func(c *craftedCRL) {
 			c.extensions[1] = ext(20, false, element(2, append([]byte{1}, make([]byte, 20)...)))
 		}, "malformed CRL number"},
-		{"an entry of another issuer", withEntry(entryOf([]byte{5}, "260501000000Z", ext(29, true, sequence()))), "certificateIssuer, which only an indirect CRL has"},
-		{"critical extension of an entry", withEntry(entry, entryOf([]byte{6}, "260501000000Z", ext(23, true, oid(1, 2)))), "entry 1: reading extension 2.5.29.23: critical extension"},
-		{"reason in words", withEntry(entryOf([]byte{5}, "260501000000Z", ext(21, false, element(12, []byte("hold"))))), "malformed reasonCode"},
-		{"reason twice", withEntry(entryOf([]byte{5}, "260501000000Z", ext(21, false, []byte{10, 1, 1}), ext(21, false, []byte{10, 1, 6}))), "appears twice"},
-		{"malformed invalidity date", withEntry(entryOf([]byte{5}, "260501000000Z", ext(24, false, element(24, []byte("2026"))))), "malformed invalidityDate"},
+		{
+			"an entry of another issuer",
+			withEntry(entryOf([]byte{5}, "260501000000Z", ext(29, true, sequence()))),
+			"certificateIssuer, which only an indirect CRL has",
+		},
+		{
+			"critical extension of an entry",
+			withEntry(entry, entryOf([]byte{6}, "260501000000Z", ext(23, true, oid(1, 2)))),
+			"entry 1: reading extension 2.5.29.23: critical extension",
+		},
+		{
+			"reason in words",
+			withEntry(entryOf([]byte{5}, "260501000000Z", ext(21, false, element(12, []byte("hold"))))),
+			"malformed reasonCode",
+		},
+		{
+			"reason twice",
+			withEntry(entryOf(
+				[]byte{5},
+				"260501000000Z",
+				ext(21, false, []byte{10, 1, 1}),
+				ext(21, false, []byte{10, 1, 6}),
+			)),
+			"appears twice",
+		},
+		{
+			"malformed invalidity date",
+			withEntry(entryOf([]byte{5}, "260501000000Z", ext(24, false, element(24, []byte("2026"))))),
+			"malformed invalidityDate",
+		},
 		{"1001 serial numbers twice", func(c *craftedCRL) {
 			for i := range 2002 {
 				c.entries = append(c.entries, entryOf([]byte{1, byte(i / 2 >> 8), byte(i / 2)}, "260501000000Z"))
 			}
 		}, "1001 serial numbers appear twice"},
-		{"a serial number of 65 bytes", withEntry(entryOf(bytes.Repeat([]byte{1}, 65), "260501000000Z")), "serial number of 65 bytes"},
+		{
+			"a serial number of 65 bytes",
+			withEntry(entryOf(bytes.Repeat([]byte{1}, 65), "260501000000Z")),
+			"serial number of 65 bytes",
+		},
 		{"an entry without date", withEntry(sequence(element(2, []byte{5}))), "entry 0: reading revocationDate"},
-		{"bytes after an entry's extensions", withEntry(sequence(element(2, []byte{5}), utcTime("260501000000Z"), sequence(), []byte{5, 0})), "entry 0: malformed extensions"},
-		{"bytes after the extensions", func(c *craftedCRL) { c.after = []byte{5, 0} }, "malformed extensions, or bytes after them"},
+		{
+			"bytes after an entry's extensions",
+			withEntry(sequence(element(2, []byte{5}), utcTime("260501000000Z"), sequence(), []byte{5, 0})),
+			"entry 0: malformed extensions",
+		},
+		{
+			"bytes after the extensions",
+			func(c *craftedCRL) { c.after = []byte{5, 0} },
+			"malformed extensions, or bytes after them",
+		},
 		{"bytes after the signature", func(c *craftedCRL) { c.outside = []byte{5, 0} }, "malformed signatureValue"},
-		{"two algorithms", func(c *craftedCRL) { c.outer = sequence(oid(1, 2, 840, 10045, 4, 3, 2)) }, "signature algorithm differ"},
+		{
+			"two algorithms",
+			func(c *craftedCRL) { c.outer = sequence(oid(1, 2, 840, 10045, 4, 3, 2)) },
+			"signature algorithm differ",
+		},
 	} {
 		crafted := plainCRL(ca)
 		c.change(&crafted)
@@ -286,9 +435,24 @@ func TestCRLBytes(t *testing.T) {
 		{"nothing", nil, trust.Malformed, "no SEQUENCE"},
 		{"text", []byte("hello"), trust.Malformed, "no SEQUENCE"},
 		{"cut off", whole[:len(whole)-1], trust.Malformed, "truncated"},
-		{"ten million entries announced", slices.Concat([]byte{0x30, 0x84, 0x17, 0xd7, 0x84, 0x00}, whole[4:]), trust.Malformed, "declares 400000000 bytes"},
-		{"indefinite length", slices.Concat([]byte{0x30, 0x80}, whole[4:], []byte{0, 0}), trust.Malformed, "no SEQUENCE of known length"},
-		{"a length of five bytes", slices.Concat([]byte{0x30, 0x85, 0, 0, 0, 0, 1}, whole), trust.Malformed, "no SEQUENCE of known length"},
+		{
+			"ten million entries announced",
+			slices.Concat([]byte{0x30, 0x84, 0x17, 0xd7, 0x84, 0x00}, whole[4:]),
+			trust.Malformed,
+			"declares 400000000 bytes",
+		},
+		{
+			"indefinite length",
+			slices.Concat([]byte{0x30, 0x80}, whole[4:], []byte{0, 0}),
+			trust.Malformed,
+			"no SEQUENCE of known length",
+		},
+		{
+			"a length of five bytes",
+			slices.Concat([]byte{0x30, 0x85, 0, 0, 0, 0, 1}, whole),
+			trust.Malformed,
+			"no SEQUENCE of known length",
+		},
 		{"a byte behind it", append(slices.Clone(whole), 0), trust.Malformed, "1 bytes after its end"},
 		{"too large", make([]byte, certs.MaxCRLSize+1), trust.TooLarge, "want at most"},
 	} {
@@ -311,9 +475,13 @@ func TestCRLBytes(t *testing.T) {
 		in   []byte
 		want string
 	}{
-		{"whole", block, ""}, {"DER", whole, ""}, {"text around it", slices.Concat([]byte("Certificate Revocation List (CRL):\n"), block, []byte("end")), ""},
-		{"base64", []byte(base64.StdEncoding.EncodeToString(whole)), ""}, {"a mark of byte order", slices.Concat([]byte("\xef\xbb\xbf"), block), ""},
-		{"cut off", block[:len(block)-20], "incomplete"}, {"cut off before another", slices.Concat(block[:len(block)-20], []byte("\n"), block), "incomplete"},
+		{"whole", block, ""},
+		{"DER", whole, ""},
+		{"text around it", slices.Concat([]byte("Certificate Revocation List (CRL):\n"), block, []byte("end")), ""},
+		{"base64", []byte(base64.StdEncoding.EncodeToString(whole)), ""},
+		{"a mark of byte order", slices.Concat([]byte("\xef\xbb\xbf"), block), ""},
+		{"cut off", block[:len(block)-20], "incomplete"},
+		{"cut off before another", slices.Concat(block[:len(block)-20], []byte("\n"), block), "incomplete"},
 		{"a certificate", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: whole}), "want X509 CRL"},
 		{"two", slices.Concat(block, block), "a second PEM block"},
 	} {
@@ -350,8 +518,12 @@ func TestCRLSigner(t *testing.T) {
 		ca   *certs.Certificate
 		want error
 	}{
-		{"the CA", ca.Certificate, nil}, {"without key usage", noUsage, nil}, {"a namesake", other.Certificate, certs.ErrSignature},
-		{"no cRLSign", noCRLSign, certs.ErrNotCRLSigner}, {"no CA", noCA, certs.ErrNotCRLSigner}, {"no CA, for lists alone", listsOnly, nil},
+		{"the CA", ca.Certificate, nil},
+		{"without key usage", noUsage, nil},
+		{"a namesake", other.Certificate, certs.ErrSignature},
+		{"no cRLSign", noCRLSign, certs.ErrNotCRLSigner},
+		{"no CA", noCA, certs.ErrNotCRLSigner},
+		{"no CA, for lists alone", listsOnly, nil},
 		{"critical extension", critical, certs.ErrCriticalExtension},
 		{"another name", newRoot(t, caTemplate("Another", -1)).Certificate, certs.ErrIssuerName},
 	} {
@@ -361,7 +533,8 @@ func TestCRLSigner(t *testing.T) {
 	}
 	again, err := certs.ParseCRL(plainCRL(ca).sign(t, ca.key))
 	if err != nil || again.Content() != crl.Content() || bytes.Equal(again.Raw, crl.Raw) {
-		t.Errorf("signed again: content %s and %s (%v), want one content in other bytes", again.Content().Short(), crl.Content().Short(), err)
+		t.Errorf("signed again: content %s and %s (%v), want one content in other bytes",
+			again.Content().Short(), crl.Content().Short(), err)
 	}
 }
 
@@ -380,7 +553,16 @@ func manyEntries(n int) []certs.RevokedEntry {
 
 func BenchmarkParseCRL(b *testing.B) {
 	ca := testCA(b)
-	der, err := certs.MakeCRL(certs.CRLTemplate{Number: big.NewInt(1), ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01"), Entries: manyEntries(100_000)}, ca.Certificate, ca.key)
+	der, err := certs.MakeCRL(
+		certs.CRLTemplate{
+			Number:     big.NewInt(1),
+			ThisUpdate: date("2026-06-01"),
+			NextUpdate: date("2026-07-01"),
+			Entries:    manyEntries(100_000),
+		},
+		ca.Certificate,
+		ca.key,
+	)
 	if err != nil {
 		b.Fatal(err)
 	}

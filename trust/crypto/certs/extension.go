@@ -48,7 +48,11 @@ func (c *Certificate) readExtensions(raw cryptobyte.String) error {
 }
 
 // eachExtension calls read for each of at most limit extensions. It rejects duplicates.
-func eachExtension(list cryptobyte.String, limit int, read func(id string, critical bool, value cryptobyte.String) error) error {
+func eachExtension(
+	list cryptobyte.String,
+	limit int,
+	read func(id string, critical bool, value cryptobyte.String) error,
+) error {
 	var buf [8]string // avoids an allocation for typical input
 	seen := buf[:0]
 	for !list.Empty() {
@@ -93,7 +97,8 @@ func (c *Certificate) readExtension(id string, critical bool, value cryptobyte.S
 	case oidAuthorityKeyID:
 		var sequence, keyID cryptobyte.String
 		var present bool
-		if !value.ReadASN1(&sequence, asn1.SEQUENCE) || !sequence.ReadOptionalASN1(&keyID, &present, asn1.Tag(0).ContextSpecific()) {
+		if !value.ReadASN1(&sequence, asn1.SEQUENCE) ||
+			!sequence.ReadOptionalASN1(&keyID, &present, asn1.Tag(0).ContextSpecific()) {
 			c.Defects = append(c.Defects, "malformed authority key identifier")
 		}
 		c.AuthorityKeyID = keyID

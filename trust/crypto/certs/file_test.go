@@ -21,7 +21,10 @@ func TestParseFile(t *testing.T) {
 		"PEM":                           block,
 		"PEM with a mark of byte order": append([]byte(mark), block...),
 		"PEM with text":                 append([]byte("subject=A\n"), block...),
-		"a bundle":                      sequence(signedData, element(0xa0, sequence([]byte{2, 1, 1, 0x31, 0}, sequence(), element(0xa0, a.Raw)))),
+		"a bundle": sequence(
+			signedData,
+			element(0xa0, sequence([]byte{2, 1, 1, 0x31, 0}, sequence(), element(0xa0, a.Raw))),
+		),
 		"a bundle of indefinite length": slices.Concat([]byte{0x30, 0x80}, signedData,
 			[]byte("\xa0\x80\x30\x80\x02\x01\x01\x31\x00\x30\x80\x05\x00\x00\x00\xa0\x80"), a.Raw, make([]byte, 8)),
 		"DER":             a.Raw,
@@ -41,12 +44,18 @@ func TestParseFile(t *testing.T) {
 		"text":                          {[]byte("hello"), "neither PEM"},
 		"base64 with a wrong character": {[]byte(strings.Replace(encoded, encoded[40:41], "!", 1)), "neither PEM"},
 		"base64 that is cut off":        {[]byte(encoded[:len(encoded)/8*4]), "parsing a certificate"},
-		"base64 of something else":      {[]byte(base64.StdEncoding.EncodeToString([]byte("0 hello"))), "parsing a certificate"},
-		"DER with a byte behind it":     {append(slices.Clone(a.Raw), 0), "1 bytes after its end"},
-		"a malformed bundle":            {bundle, "malformed"},
-		"a malformed bundle in PEM":     {pem.EncodeToMemory(&pem.Block{Type: "PKCS7", Bytes: bundle}), "malformed"},
-		"more than is read":             {make([]byte, certs.MaxPEMSize+1), "want at most"},
-		"a key beside the certificate":  {append(slices.Clone(block), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte{1}})...), "want CERTIFICATE"},
+		"base64 of something else": {
+			[]byte(base64.StdEncoding.EncodeToString([]byte("0 hello"))),
+			"parsing a certificate",
+		},
+		"DER with a byte behind it": {append(slices.Clone(a.Raw), 0), "1 bytes after its end"},
+		"a malformed bundle":        {bundle, "malformed"},
+		"a malformed bundle in PEM": {pem.EncodeToMemory(&pem.Block{Type: "PKCS7", Bytes: bundle}), "malformed"},
+		"more than is read":         {make([]byte, certs.MaxPEMSize+1), "want at most"},
+		"a key beside the certificate": {
+			append(slices.Clone(block), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: []byte{1}})...),
+			"want CERTIFICATE",
+		},
 	} {
 		if all, err := certs.ParseFile(c.file); err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("ParseFile(%s) = %d certificates, %v, want an error with %q", name, len(all), err, c.says)
@@ -55,7 +64,11 @@ func TestParseFile(t *testing.T) {
 }
 
 func FuzzParseFile(f *testing.F) {
-	f.Add([]byte("\x30\x80\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02\xa0\x80\x30\x80\x02\x01\x01\x31\x00\x30\x80\x00\x00\xa0\x80\x30\x00"))
+	f.Add(
+		[]byte(
+			"\x30\x80\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02\xa0\x80\x30\x80\x02\x01\x01\x31\x00\x30\x80\x00\x00\xa0\x80\x30\x00",
+		),
+	)
 	f.Fuzz(func(t *testing.T, file []byte) {
 		if all, err := certs.ParseFile(file); err == nil && len(all) == 0 {
 			t.Error("ParseFile = no certificate and no error")

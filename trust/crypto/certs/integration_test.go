@@ -23,7 +23,16 @@ import (
 func TestMadeCRL(t *testing.T) {
 	ca := testCA(t)
 	want := manyEntries(100_000)
-	der, err := certs.MakeCRL(certs.CRLTemplate{Number: big.NewInt(1 << 40), ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01"), Entries: want}, ca.Certificate, ca.key)
+	der, err := certs.MakeCRL(
+		certs.CRLTemplate{
+			Number:     big.NewInt(1 << 40),
+			ThisUpdate: date("2026-06-01"),
+			NextUpdate: date("2026-07-01"),
+			Entries:    want,
+		},
+		ca.Certificate,
+		ca.key,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +43,9 @@ func TestMadeCRL(t *testing.T) {
 	if err := got.CheckSignatureFrom(ca.Certificate); err != nil {
 		t.Fatal(err)
 	}
-	if !slices.EqualFunc(slices.Collect(got.Entries()), want, sameEntry) || len(got.Defects) > 0 || got.Number != "1099511627776" {
+	if !slices.EqualFunc(slices.Collect(got.Entries()), want, sameEntry) ||
+		len(got.Defects) > 0 ||
+		got.Number != "1099511627776" {
 		t.Errorf("number %s, defects %q, or other entries than were written", got.Number, got.Defects)
 	}
 	theirs, err := smx509.ParseRevocationList(der)
@@ -47,7 +58,11 @@ func TestMadeCRL(t *testing.T) {
 	if _, err := certs.MakeCRL(certs.CRLTemplate{}, ca.Certificate, newKey(t)); err == nil {
 		t.Error("MakeCRL with another key: no error")
 	}
-	der, err = certs.MakeCRL(certs.CRLTemplate{Base: big.NewInt(1), ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01")}, ca.Certificate, ca.key)
+	der, err = certs.MakeCRL(
+		certs.CRLTemplate{Base: big.NewInt(1), ThisUpdate: date("2026-06-01"), NextUpdate: date("2026-07-01")},
+		ca.Certificate,
+		ca.key,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,8 +88,10 @@ func TestOpenSSLAcceptsTheChain(t *testing.T) {
 	}
 	// OpenSSL applies the user ID only to the last certificate, so check each link separately.
 	verify := func(issuer, subject string) (string, error) {
-		out, err := exec.Command(openssl, "verify", "-x509_strict", "-partial_chain", "-vfyopt", "distid:1234567812345678",
-			"-attime", strconv.FormatInt(int64(begin.Add(day)), 10), "-CAfile", issuer, subject).CombinedOutput()
+		out, err := exec.Command(
+			openssl, "verify", "-x509_strict", "-partial_chain", "-vfyopt", "distid:1234567812345678",
+			"-attime", strconv.FormatInt(int64(begin.Add(day)), 10), "-CAfile", issuer, subject,
+		).CombinedOutput()
 		return strings.TrimSpace(string(out)), err
 	}
 	rootFile := write("root", root)

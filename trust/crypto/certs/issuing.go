@@ -15,7 +15,9 @@ var (
 	// ErrSignature is returned when the signature is invalid, or its algorithm does not match the issuer's key.
 	ErrSignature = errors.New("signature does not verify under the key of the certificate issuer or CRL issuer")
 	// ErrAlgorithm is returned when the signature's algorithm is not accepted, such as SHA-1.
-	ErrAlgorithm = errors.New("the signature of the certificate issuer or CRL issuer has an algorithm that is not accepted, so it was not checked")
+	ErrAlgorithm = errors.New(
+		"the signature of the certificate issuer or CRL issuer has an algorithm that is not accepted, so it was not checked",
+	)
 	// ErrIssuerName is returned when the certificate names another issuer.
 	ErrIssuerName = errors.New("X.509 issuer name does not match")
 )

@@ -72,7 +72,13 @@ func SelfSigned(rand io.Reader, t Template, key *sm2sig.PrivateKey) ([]byte, err
 
 // Issue creates a certificate for public. It fails if issuer is not a CA, if issuerKey does not match issuer, or if the issuer's path
 // length forbids the new certificate.
-func Issue(rand io.Reader, t Template, public *sm2sig.PublicKey, issuer *Certificate, issuerKey *sm2sig.PrivateKey) ([]byte, error) {
+func Issue(
+	rand io.Reader,
+	t Template,
+	public *sm2sig.PublicKey,
+	issuer *Certificate,
+	issuerKey *sm2sig.PrivateKey,
+) ([]byte, error) {
 	signed, err := t.fill(rand, public)
 	switch {
 	case err != nil:
@@ -91,7 +97,12 @@ func Issue(rand io.Reader, t Template, public *sm2sig.PublicKey, issuer *Certifi
 	return create(rand, signed, parent, public, issuerKey)
 }
 
-func create(rand io.Reader, t, parent *smx509.Certificate, public *sm2sig.PublicKey, key *sm2sig.PrivateKey) ([]byte, error) {
+func create(
+	rand io.Reader,
+	t, parent *smx509.Certificate,
+	public *sm2sig.PublicKey,
+	key *sm2sig.PrivateKey,
+) ([]byte, error) {
 	spki, err := smx509.ParsePKIXPublicKey(public.Bytes())
 	if err != nil {
 		return nil, fmt.Errorf("making a certificate: %w", err)
@@ -130,7 +141,8 @@ func (t Template) fill(rand io.Reader, public *sm2sig.PublicKey) (*smx509.Certif
 		SignatureAlgorithm:    smx509.SM2WithSM3,
 		KeyUsage:              smx509.KeyUsageDigitalSignature | smx509.KeyUsageContentCommitment,
 	}
-	if t.CA { // In an end entity, basicConstraints would be an empty sequence, which GmSSL refuses. RFC 5280 lets it be absent.
+	// In an end entity, basicConstraints would be an empty sequence, which GmSSL refuses. RFC 5280 lets it be absent.
+	if t.CA {
 		c.BasicConstraintsValid = true
 		c.IsCA = true
 		c.KeyUsage = smx509.KeyUsageCertSign | smx509.KeyUsageCRLSign

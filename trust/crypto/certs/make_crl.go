@@ -27,7 +27,9 @@ func MakeCRL(t CRLTemplate, issuer *Certificate, key *sm2sig.PrivateKey) ([]byte
 	if issuer.key.sm2 == nil || !issuer.key.sm2.Equal(key.Public()) {
 		return nil, errors.New("making a CRL: the signing key is not the one in the CA's certificate")
 	}
-	extensions := [][]byte{encodeExtension(idCE(35), false, der.Sequence(der.Element(asn1.Tag(0).ContextSpecific(), issuer.SubjectKeyID)))}
+	extensions := [][]byte{
+		encodeExtension(idCE(35), false, der.Sequence(der.Element(asn1.Tag(0).ContextSpecific(), issuer.SubjectKeyID))),
+	}
 	if t.Number != nil {
 		extensions = append(extensions, encodeExtension(idCE(20), false, der.BigInt(t.Number)))
 	}

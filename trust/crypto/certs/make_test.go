@@ -109,21 +109,26 @@ func TestMadeCertificates(t *testing.T) {
 		t.Error("KeyID() is not the key's own id")
 	}
 	if !root.CA || root.PathLen != -1 || !sub.CA || sub.PathLen != 0 || leaf.CA || leaf.PathLen != -1 {
-		t.Errorf("cA and path length: root %v %d, sub %v %d, leaf %v %d", root.CA, root.PathLen, sub.CA, sub.PathLen, leaf.CA, leaf.PathLen)
+		t.Errorf("cA and path length: root %v %d, sub %v %d, leaf %v %d",
+			root.CA, root.PathLen, sub.CA, sub.PathLen, leaf.CA, leaf.PathLen)
 	}
-	if root.KeyUsage != certs.KeyCertSign|certs.CRLSign || leaf.KeyUsage != certs.DigitalSignature|certs.NonRepudiation {
+	if root.KeyUsage != certs.KeyCertSign|certs.CRLSign ||
+		leaf.KeyUsage != certs.DigitalSignature|certs.NonRepudiation {
 		t.Errorf("key usage: root %b, leaf %b", root.KeyUsage, leaf.KeyUsage)
 	}
 	if leaf.SubjectText != "CN=测试机关,O=Test Authority,C=CN" || leaf.IssuerText != sub.SubjectText {
 		t.Errorf("leaf is %s by %s", leaf.SubjectText, leaf.IssuerText)
 	}
 	if leaf.OrganizationCode() != "11310000MAFAKE0193" || root.OrganizationCode() != "" {
-		t.Errorf("OrganizationCode() = %q for the leaf, %q for the root", leaf.OrganizationCode(), root.OrganizationCode())
+		t.Errorf("OrganizationCode() = %q for the leaf, %q for the root",
+			leaf.OrganizationCode(), root.OrganizationCode())
 	}
 	if leaf.NotBefore != begin || leaf.NotAfter != begin.Add(365*day) {
 		t.Errorf("leaf is valid %v to %v", leaf.NotBefore, leaf.NotAfter)
 	}
-	if !slices.Equal(leaf.AuthorityKeyID, sub.SubjectKeyID) || !slices.Equal(root.AuthorityKeyID, root.SubjectKeyID) || len(sub.SubjectKeyID) == 0 {
+	if !slices.Equal(leaf.AuthorityKeyID, sub.SubjectKeyID) ||
+		!slices.Equal(root.AuthorityKeyID, root.SubjectKeyID) ||
+		len(sub.SubjectKeyID) == 0 {
 		t.Error("key identifiers do not match")
 	}
 	if err := leaf.CanSign(certs.SignDocuments); err != nil {

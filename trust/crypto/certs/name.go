@@ -87,7 +87,9 @@ func nameParts(raw []byte) ([]string, error) {
 }
 
 // readAttribute reads one AttributeTypeAndValue.
-func readAttribute(set *cryptobyte.String) (oid stdasn1.ObjectIdentifier, tag asn1.Tag, value cryptobyte.String, ok bool) {
+func readAttribute(
+	set *cryptobyte.String,
+) (oid stdasn1.ObjectIdentifier, tag asn1.Tag, value cryptobyte.String, ok bool) {
 	var s cryptobyte.String
 	ok = set.ReadASN1(&s, asn1.SEQUENCE) && s.ReadASN1ObjectIdentifier(&oid) && s.ReadAnyASN1(&value, &tag) && s.Empty()
 	return oid, tag, value, ok

@@ -12,7 +12,12 @@ import (
 // codeExtensions are the further extensions in which CAs write the unified social credit code: the registration and tax numbers of
 // GM/T 0015, the three older extensions that preceded that standard, and Guangdong CA's own.
 var codeExtensions = []string{
-	"1.2.156.10260.4.1.3", "1.2.156.10260.4.1.5", "1.2.86.11.7.3", "1.2.86.11.7.4", "1.2.86.11.7.5", "1.2.86.11.7.7550243.1",
+	"1.2.156.10260.4.1.3",
+	"1.2.156.10260.4.1.5",
+	"1.2.86.11.7.3",
+	"1.2.86.11.7.4",
+	"1.2.86.11.7.5",
+	"1.2.86.11.7.7550243.1",
 }
 
 // readOtherCode keeps the value of one of the codeExtensions. It ignores a malformed value, because no verdict depends on it.
@@ -28,7 +33,9 @@ func (c *Certificate) readOtherCode(id string, value cryptobyte.String) {
 // PossibleCodes returns the texts that may be the code of the certificate's owner: OrganizationCode and the values of other extensions for
 // such codes, and each run of digits and capitals in the subject name. The caller must check their form. One may be a citizen number.
 func (c *Certificate) PossibleCodes() (inExtensions, inName []string) {
-	inName = strings.FieldsFunc(c.SubjectText, func(r rune) bool { return (r < '0' || r > '9') && (r < 'A' || r > 'Z') })
+	inName = strings.FieldsFunc(c.SubjectText, func(r rune) bool {
+		return (r < '0' || r > '9') && (r < 'A' || r > 'Z')
+	})
 	return append(strings.Fields(c.orgCode), c.otherCodes...), inName
 }
 

@@ -26,7 +26,13 @@ func TestOwnerName(t *testing.T) {
 		var parts [][]byte
 		for part := range strings.SplitSeq(subject, "/") {
 			kind, value, _ := strings.Cut(part, "=")
-			parts = append(parts, element(0x31, sequence(oid(2, 5, 4, map[string]int{"CN": 3, "O": 10}[kind]), element(12, []byte(value)))))
+			parts = append(
+				parts,
+				element(
+					0x31,
+					sequence(oid(2, 5, 4, map[string]int{"CN": 3, "O": 10}[kind]), element(12, []byte(value))),
+				),
+			)
 		}
 		made := craftedFrom(root, root.key)
 		made.subject = sequence(parts...)

@@ -54,30 +54,48 @@ func TestParseRejects(t *testing.T) {
 			c.version = -1
 			c.extensions = []extension{basicConstraintsCA}
 		},
-		"empty serial":                       func(c *crafted) { c.serial = nil },
-		"serial of 65 bytes":                 func(c *crafted) { c.serial = bytes.Repeat([]byte{1}, 65) },
-		"other algorithm outside":            func(c *crafted) { c.outer = sequence(oid(1, 2, 840, 10045, 4, 3, 2)) },
-		"other parameters outside":           func(c *crafted) { c.outer = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 1, 0}) },
+		"empty serial":            func(c *crafted) { c.serial = nil },
+		"serial of 65 bytes":      func(c *crafted) { c.serial = bytes.Repeat([]byte{1}, 65) },
+		"other algorithm outside": func(c *crafted) { c.outer = sequence(oid(1, 2, 840, 10045, 4, 3, 2)) },
+		"other parameters outside": func(c *crafted) {
+			c.outer = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 1, 0})
+		},
 		"bytes at the end of what is signed": func(c *crafted) { c.afterTBS = []byte{5, 0} },
 		"bytes after the signature":          func(c *crafted) { c.afterOutside = []byte{5, 0} },
-		"date that does not exist":           func(c *crafted) { c.validity = sequence(utcTime("260230000000Z"), utcTime("270101000000Z")) },
+		"date that does not exist": func(c *crafted) {
+			c.validity = sequence(utcTime("260230000000Z"), utcTime("270101000000Z"))
+		},
 		"time as text": func(c *crafted) {
 			c.validity = sequence(element(12, []byte("260101000000Z")), utcTime("270101000000Z"))
 		},
 		"three times": func(c *crafted) {
 			c.validity = sequence(utcTime("260101000000Z"), utcTime("270101000000Z"), utcTime("270101000000Z"))
 		},
-		"basicConstraints twice":    func(c *crafted) { c.extensions = []extension{basicConstraintsCA, basicConstraintsCA} },
-		"keyUsage twice":            func(c *crafted) { c.extensions = []extension{keyUsage(1), keyUsage(certs.KeyCertSign)} },
-		"cA neither true nor false": func(c *crafted) { c.extensions = []extension{{"2.5.29.19", true, sequence([]byte{1, 1, 1})}} },
+		"basicConstraints twice": func(c *crafted) {
+			c.extensions = []extension{basicConstraintsCA, basicConstraintsCA}
+		},
+		"keyUsage twice": func(c *crafted) {
+			c.extensions = []extension{keyUsage(1), keyUsage(certs.KeyCertSign)}
+		},
+		"cA neither true nor false": func(c *crafted) {
+			c.extensions = []extension{{"2.5.29.19", true, sequence([]byte{1, 1, 1})}}
+		},
 		"negative path length": func(c *crafted) {
 			c.extensions = []extension{{"2.5.29.19", true, sequence([]byte{1, 1, 0xff}, []byte{2, 1, 0xff})}}
 		},
-		"keyUsage that is no BIT STRING": func(c *crafted) { c.extensions = []extension{{"2.5.29.15", true, []byte{4, 2, 7, 0x80}}} },
-		"bytes after keyUsage":           func(c *crafted) { c.extensions = []extension{{"2.5.29.15", true, []byte{3, 2, 7, 0x80, 5, 0}}} },
+		"keyUsage that is no BIT STRING": func(c *crafted) {
+			c.extensions = []extension{{"2.5.29.15", true, []byte{4, 2, 7, 0x80}}}
+		},
+		"bytes after keyUsage": func(c *crafted) {
+			c.extensions = []extension{{"2.5.29.15", true, []byte{3, 2, 7, 0x80, 5, 0}}}
+		},
 		"too many extensions": func(c *crafted) {
 			for i := range 65 {
-				c.extensions = append(c.extensions, extension{"1.2.3." + strings.Repeat("1", i/9+1) + string(rune('1'+i%9)), false, nil})
+				c.extensions = append(c.extensions, extension{
+					"1.2.3." + strings.Repeat("1", i/9+1) + string(rune('1'+i%9)),
+					false,
+					nil,
+				})
 			}
 		},
 	} {
@@ -116,10 +134,24 @@ func TestParseTolerates(t *testing.T) {
 			func(c *certs.Certificate) bool {
 				return strings.HasSuffix(c.SubjectText, "@x.cn") && bytes.Equal(c.RawSubject, badIA5)
 			}},
-		"unreadable subject": {func(c *crafted) { c.subject = sequence([]byte{4, 1, 0}) }, "unreadable subject name", nil, nil},
-		"empty relative name": {func(c *crafted) { c.subject = sequence(element(0x31, nil), commonName("X")[2:]) }, "", nil,
-			func(c *certs.Certificate) bool { return c.SubjectText == "CN=X" }},
-		"bad alternative name": {func(c *crafted) { c.extensions = []extension{{"2.5.29.17", false, []byte{1, 2, 3}}} }, "non-conforming certificate", nil, nil},
+		"unreadable subject": {
+			func(c *crafted) { c.subject = sequence([]byte{4, 1, 0}) },
+			"unreadable subject name",
+			nil,
+			nil,
+		},
+		"empty relative name": {
+			func(c *crafted) { c.subject = sequence(element(0x31, nil), commonName("X")[2:]) },
+			"",
+			nil,
+			func(c *certs.Certificate) bool { return c.SubjectText == "CN=X" },
+		},
+		"bad alternative name": {
+			func(c *crafted) { c.extensions = []extension{{"2.5.29.17", false, []byte{1, 2, 3}}} },
+			"non-conforming certificate",
+			nil,
+			nil,
+		},
 		"long serial with zeros": {func(c *crafted) { c.serial = []byte{0, 0, 0x85} }, "not in its shortest form", nil,
 			func(c *certs.Certificate) bool {
 				return c.SerialText == "85" && string(c.SerialDER) == "\x02\x02\x00\x85"
@@ -129,22 +161,57 @@ func TestParseTolerates(t *testing.T) {
 		"GeneralizedTime": {func(c *crafted) {
 			c.validity = sequence(element(24, []byte("20260101000000Z")), element(24, []byte("20990101000000Z")))
 		}, "", nil, func(c *certs.Certificate) bool { return c.NotAfter.String() == "2099-01-01T00:00:00Z" }},
-		"v1":               {func(c *crafted) { c.version = -1 }, "", nil, func(c *certs.Certificate) bool { return !c.CA && !c.KeyUsagePresent }},
-		"no key usage":     {func(c *crafted) { c.extensions = []extension{{"2.5.29.14", false, element(4, []byte("id"))}} }, "", nil, nil},
-		"empty key usage":  {func(c *crafted) { c.extensions = []extension{keyUsage(0)} }, "", certs.ErrKeyUsage, nil},
-		"nonRepudiation":   {func(c *crafted) { c.extensions = []extension{keyUsage(certs.NonRepudiation)} }, "", nil, nil},
-		"encryption only":  {func(c *crafted) { c.extensions = []extension{keyUsage(certs.KeyEncipherment | certs.DecipherOnly)} }, "", certs.ErrKeyUsage, nil},
-		"all key usages":   {func(c *crafted) { c.extensions = []extension{keyUsage(0x1ff)} }, "mixed key usage", nil, nil},
-		"critical unknown": {func(c *crafted) { c.extensions = []extension{{"1.2.3.4", true, nil}} }, "1.2.3.4", certs.ErrCriticalExtension, nil},
-		"critical name constraints": {func(c *crafted) { c.extensions = []extension{{"2.5.29.30", true, sequence()}} }, "2.5.29.30",
-			certs.ErrCriticalExtension, nil},
+		"v1": {func(c *crafted) { c.version = -1 }, "", nil, func(c *certs.Certificate) bool {
+			return !c.CA && !c.KeyUsagePresent
+		}},
+		"no key usage": {
+			func(c *crafted) { c.extensions = []extension{{"2.5.29.14", false, element(4, []byte("id"))}} },
+			"",
+			nil,
+			nil,
+		},
+		"empty key usage": {func(c *crafted) { c.extensions = []extension{keyUsage(0)} }, "", certs.ErrKeyUsage, nil},
+		"nonRepudiation": {
+			func(c *crafted) { c.extensions = []extension{keyUsage(certs.NonRepudiation)} },
+			"",
+			nil,
+			nil,
+		},
+		"encryption only": {
+			func(c *crafted) { c.extensions = []extension{keyUsage(certs.KeyEncipherment | certs.DecipherOnly)} },
+			"",
+			certs.ErrKeyUsage,
+			nil,
+		},
+		"all key usages": {
+			func(c *crafted) { c.extensions = []extension{keyUsage(0x1ff)} },
+			"mixed key usage",
+			nil,
+			nil,
+		},
+		"critical unknown": {
+			func(c *crafted) { c.extensions = []extension{{"1.2.3.4", true, nil}} },
+			"1.2.3.4",
+			certs.ErrCriticalExtension,
+			nil,
+		},
+		"critical name constraints": {
+			func(c *crafted) { c.extensions = []extension{{"2.5.29.30", true, sequence()}} },
+			"2.5.29.30",
+			certs.ErrCriticalExtension,
+			nil,
+		},
 		"critical extended key usage": {func(c *crafted) {
 			c.extensions = []extension{{"2.5.29.37", true, sequence(oid(1, 3, 6, 1, 5, 5, 7, 3, 2))}}
 		}, "", nil, func(c *certs.Certificate) bool {
 			return slices.Equal(c.ExtendedKeyUsage, []string{"1.3.6.1.5.5.7.3.2"})
 		}},
-		"malformed extended key usage": {func(c *crafted) { c.extensions = []extension{{"2.5.29.37", false, []byte{1}}} }, "malformed extended",
-			certs.ErrExtendedUsage, nil},
+		"malformed extended key usage": {
+			func(c *crafted) { c.extensions = []extension{{"2.5.29.37", false, []byte{1}}} },
+			"malformed extended",
+			certs.ErrExtendedUsage,
+			nil,
+		},
 		"key under the SM2 algorithm identifier": {func(c *crafted) {
 			c.spki = bytes.Replace(c.spki, oid(1, 2, 840, 10045, 2, 1), oid(1, 2, 156, 10197, 1, 301), 1)
 			c.spki[1]++
@@ -158,22 +225,50 @@ func TestParseTolerates(t *testing.T) {
 		"key under the SM2 algorithm identifier alone": {func(c *crafted) {
 			c.spki = sequence(sequence(oid(1, 2, 156, 10197, 1, 301)), c.spki[23:])
 		}, "names the SM2 curve", nil, nil},
-		"NULL in one of the two algorithms": {func(c *crafted) { c.outer = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 0}) }, "non-conforming", nil, nil},
-		"raw signature":                     {func(c *crafted) { c.encode = rawSignature }, "signature is not in DER", nil, nil},
+		"NULL in one of the two algorithms": {
+			func(c *crafted) { c.outer = sequence(oid(1, 2, 156, 10197, 1, 501), []byte{5, 0}) },
+			"non-conforming",
+			nil,
+			nil,
+		},
+		"raw signature": {
+			func(c *crafted) { c.encode = rawSignature },
+			"signature is not in DER",
+			nil,
+			nil,
+		},
 		"signature with a zero in front of each integer": {func(c *crafted) {
 			c.encode = func(der []byte) []byte {
 				rs := rawSignature(der)
 				return sequence(element(2, append([]byte{0, 0}, rs[:32]...)), element(2, append([]byte{0}, rs[32:]...)))
 			}
 		}, "signature is not in DER", nil, nil},
-		"key on no curve": {func(c *crafted) { c.spki = append(bytes.Clone(c.spki[:len(c.spki)-1]), c.spki[len(c.spki)-1]^1) },
-			"unusable public key", certs.ErrKeyAlgorithm, nil},
+		"key on no curve": {
+			func(c *crafted) { c.spki = append(bytes.Clone(c.spki[:len(c.spki)-1]), c.spki[len(c.spki)-1]^1) },
+			"unusable public key",
+			certs.ErrKeyAlgorithm,
+			nil,
+		},
 		// The library rejects these two under some process settings, so we always reject them.
-		"RSA with exponent 3":          {func(c *crafted) { c.spki = rsaSPKI(2048, 3) }, "unusable public key: RSA with exponent 3", certs.ErrKeyAlgorithm, nil},
-		"RSA with an odd size":         {func(c *crafted) { c.spki = rsaSPKI(2049, 65537) }, "odd number of bits", certs.ErrKeyAlgorithm, nil},
+		"RSA with exponent 3": {
+			func(c *crafted) { c.spki = rsaSPKI(2048, 3) },
+			"unusable public key: RSA with exponent 3",
+			certs.ErrKeyAlgorithm,
+			nil,
+		},
+		"RSA with an odd size": {
+			func(c *crafted) { c.spki = rsaSPKI(2049, 65537) },
+			"odd number of bits",
+			certs.ErrKeyAlgorithm,
+			nil,
+		},
 		"RSA as large as the smallest": {func(c *crafted) { c.spki = rsaSPKI(2048, 65537) }, "", nil, nil},
-		"unknown kind of key": {func(c *crafted) { c.spki = sequence(sequence(oid(1, 3, 101, 113)), element(3, []byte{0, 1, 2})) },
-			"unusable public key", certs.ErrKeyAlgorithm, nil},
+		"unknown kind of key": {
+			func(c *crafted) { c.spki = sequence(sequence(oid(1, 3, 101, 113)), element(3, []byte{0, 1, 2})) },
+			"unusable public key",
+			certs.ErrKeyAlgorithm,
+			nil,
+		},
 	} {
 		made := craftedFrom(root, key)
 		c.change(&made)
@@ -245,7 +340,8 @@ func TestOrganizationCode(t *testing.T) {
 		made.extensions = []extension{{"1.2.156.10260.4.1.4", false, c.value}}
 		got := parse(t, made.sign(t, root.key))
 		if got.OrganizationCode() != c.want || (c.want == "") != (len(got.Defects) > 0) {
-			t.Errorf("%s: OrganizationCode() = %q with defects %q, want %q", name, got.OrganizationCode(), got.Defects, c.want)
+			t.Errorf("%s: OrganizationCode() = %q with defects %q, want %q",
+				name, got.OrganizationCode(), got.Defects, c.want)
 		}
 	}
 }
@@ -256,15 +352,18 @@ func TestCheckSignatureFromRequiresCA(t *testing.T) {
 		extensions []extension
 		want       error
 	}{
-		"cA, keyCertSign":         {[]extension{basicConstraintsCA, keyUsage(certs.KeyCertSign)}, nil},
-		"cA, no keyUsage":         {[]extension{basicConstraintsCA}, nil},
-		"cA, not critical":        {[]extension{{"2.5.29.19", false, basicConstraintsCA.value}}, nil},
-		"no extensions":           {nil, certs.ErrNotCA},
-		"cA absent":               {[]extension{{"2.5.29.19", true, sequence()}}, certs.ErrNotCA},
-		"cA, only signs":          {[]extension{basicConstraintsCA, keyUsage(certs.DigitalSignature)}, certs.ErrNotCA},
-		"cA, empty keyUsage":      {[]extension{basicConstraintsCA, keyUsage(0)}, certs.ErrNotCA},
-		"keyCertSign, no cA":      {[]extension{keyUsage(certs.KeyCertSign)}, certs.ErrNotCA},
-		"cA and unknown critical": {[]extension{basicConstraintsCA, {"2.5.29.30", true, sequence()}}, certs.ErrCriticalExtension},
+		"cA, keyCertSign":    {[]extension{basicConstraintsCA, keyUsage(certs.KeyCertSign)}, nil},
+		"cA, no keyUsage":    {[]extension{basicConstraintsCA}, nil},
+		"cA, not critical":   {[]extension{{"2.5.29.19", false, basicConstraintsCA.value}}, nil},
+		"no extensions":      {nil, certs.ErrNotCA},
+		"cA absent":          {[]extension{{"2.5.29.19", true, sequence()}}, certs.ErrNotCA},
+		"cA, only signs":     {[]extension{basicConstraintsCA, keyUsage(certs.DigitalSignature)}, certs.ErrNotCA},
+		"cA, empty keyUsage": {[]extension{basicConstraintsCA, keyUsage(0)}, certs.ErrNotCA},
+		"keyCertSign, no cA": {[]extension{keyUsage(certs.KeyCertSign)}, certs.ErrNotCA},
+		"cA and unknown critical": {
+			[]extension{basicConstraintsCA, {"2.5.29.30", true, sequence()}},
+			certs.ErrCriticalExtension,
+		},
 	} {
 		key := newKey(t)
 		made := craftedFrom(root, key)
@@ -296,15 +395,22 @@ func TestNameIsBounded(t *testing.T) {
 	root := newRoot(t, caTemplate("Root", -1))
 	var parts [][]byte
 	for range 50 {
-		parts = append(parts, element(0x31, sequence(oid(2, 5, 4, 11), element(12, []byte(strings.Repeat("字\n", 300))))))
+		parts = append(
+			parts,
+			element(0x31, sequence(oid(2, 5, 4, 11), element(12, []byte(strings.Repeat("字\n", 300))))),
+		)
 	}
 	made := craftedFrom(root, root.key)
 	made.subject = sequence(parts...)
 	c := parse(t, made.sign(t, root.key))
 	if len(c.SubjectText) > 512 || strings.Contains(c.SubjectText, "\n") {
-		t.Errorf("SubjectText has %d bytes: %.60q…, want at most 512 without line breaks", len(c.SubjectText), c.SubjectText)
+		t.Errorf("SubjectText has %d bytes: %.60q…, want at most 512 without line breaks",
+			len(c.SubjectText), c.SubjectText)
 	}
-	made.subject = sequence(element(0x31, sequence(oid(2, 5, 4, 10), element(30, []byte{0x6d, 0x4b, 0x8b, 0xd5, 0, ','}))))
+	made.subject = sequence(element(
+		0x31,
+		sequence(oid(2, 5, 4, 10), element(30, []byte{0x6d, 0x4b, 0x8b, 0xd5, 0, ','})),
+	))
 	if c := parse(t, made.sign(t, root.key)); c.SubjectText != `O=测试\,` {
 		t.Errorf(`SubjectText of a BMPString = %q, want "O=测试\\,"`, c.SubjectText)
 	}
@@ -318,7 +424,11 @@ func TestParsePEM(t *testing.T) {
 	}
 	one := block("CERTIFICATE", a.Raw)
 	two := block("CERTIFICATE", b.Raw)
-	for name, file := range map[string]string{"one": one, "with text": "subject=A\n" + one + "\nissuer=B\n", "CRLF": strings.ReplaceAll(one, "\n", "\r\n")} {
+	for name, file := range map[string]string{
+		"one":       one,
+		"with text": "subject=A\n" + one + "\nissuer=B\n",
+		"CRLF":      strings.ReplaceAll(one, "\n", "\r\n"),
+	} {
 		if all, err := certs.ParsePEM([]byte(file)); err != nil || len(all) != 1 || all[0].Digest() != a.Digest() {
 			t.Errorf("ParsePEM(%s) = %d certificates, %v", name, len(all), err)
 		}
@@ -328,10 +438,11 @@ func TestParsePEM(t *testing.T) {
 		t.Errorf("ParsePEM of two = %d certificates, %v", len(all), err)
 	}
 	for name, file := range map[string]string{
-		"nothing":                "",
-		"text":                   "no certificate here",
-		"key beside it":          one + block("PRIVATE KEY", []byte{1, 2, 3}),
-		"damaged second":         one + strings.Replace(two, "MII", "M!I", 1) + strings.Replace(two, "-----END", "----END", 1),
+		"nothing":       "",
+		"text":          "no certificate here",
+		"key beside it": one + block("PRIVATE KEY", []byte{1, 2, 3}),
+		"damaged second": one + strings.Replace(two, "MII", "M!I", 1) +
+			strings.Replace(two, "-----END", "----END", 1),
 		"cut off":                one + two[:len(two)/2],
 		"damaged between":        strings.Replace(one, "\n", "\n!", 2) + two,
 		"content that is no DER": one + block("CERTIFICATE", []byte("hello")),
@@ -407,13 +518,34 @@ func TestValidityForms(t *testing.T) {
 		tag        byte
 		text, want string // "" if rejected
 	}{
-		{utc, "260101000000Z", "2026-01-01T00:00:00Z"}, {utc, "500101000000Z", "1950-01-01T00:00:00Z"}, {utc, "491231235959Z", "2049-12-31T23:59:59Z"},
-		{utc, "2601010000Z", "2026-01-01T00:00:00Z"}, {utc, "260101080000+0800", "2026-01-01T00:00:00Z"}, {utc, "2512311600-0800", "2026-01-01T00:00:00Z"},
-		{general, "20260101000000Z", "2026-01-01T00:00:00Z"}, {general, "20260101080000+0800", "2026-01-01T00:00:00Z"},
-		{utc, "", ""}, {utc, "260101000000", ""}, {utc, "26010100000Z", ""}, {utc, "260101000000z", ""}, {utc, "260101000000Z0", ""}, {utc, "260101000000+0000", ""},
-		{utc, "260101000000+080", ""}, {utc, "260101000000 0800", ""}, {utc, "260230000000Z", ""}, {utc, "261301000000Z", ""}, {utc, "260101240000Z", ""}, {utc, "260101006000Z", ""},
-		{utc, "260101000060Z", ""}, {utc, "20260101000000Z", ""}, {general, "202601010000Z", ""}, {general, "20260101000000.5Z", ""}, {general, "260101000000Z", ""},
-		{general, "00000101000000Z", ""}, {general, "99991231235959-0800", ""}, {general, "20260101000000+2400", ""},
+		{utc, "260101000000Z", "2026-01-01T00:00:00Z"},
+		{utc, "500101000000Z", "1950-01-01T00:00:00Z"},
+		{utc, "491231235959Z", "2049-12-31T23:59:59Z"},
+		{utc, "2601010000Z", "2026-01-01T00:00:00Z"},
+		{utc, "260101080000+0800", "2026-01-01T00:00:00Z"},
+		{utc, "2512311600-0800", "2026-01-01T00:00:00Z"},
+		{general, "20260101000000Z", "2026-01-01T00:00:00Z"},
+		{general, "20260101080000+0800", "2026-01-01T00:00:00Z"},
+		{utc, "", ""},
+		{utc, "260101000000", ""},
+		{utc, "26010100000Z", ""},
+		{utc, "260101000000z", ""},
+		{utc, "260101000000Z0", ""},
+		{utc, "260101000000+0000", ""},
+		{utc, "260101000000+080", ""},
+		{utc, "260101000000 0800", ""},
+		{utc, "260230000000Z", ""},
+		{utc, "261301000000Z", ""},
+		{utc, "260101240000Z", ""},
+		{utc, "260101006000Z", ""},
+		{utc, "260101000060Z", ""},
+		{utc, "20260101000000Z", ""},
+		{general, "202601010000Z", ""},
+		{general, "20260101000000.5Z", ""},
+		{general, "260101000000Z", ""},
+		{general, "00000101000000Z", ""},
+		{general, "99991231235959-0800", ""},
+		{general, "20260101000000+2400", ""},
 	} {
 		made := craftedFrom(root, key)
 		made.validity = sequence(element(c.tag, []byte(c.text)), element(general, []byte("20990101000000Z")))

@@ -21,9 +21,12 @@ var (
 
 // PathOptions are the requirements on a path.
 type PathOptions struct {
-	At                       trust.Time // all certificates must be in force at this time; zero skips the check
-	Use                      Use        // all certificates must allow this use
-	FirstIsCertificateIssuer bool       // the first certificate acts as an issuer: if it is a CA, it counts against path lengths
+	// all certificates must be in force at this time; zero skips the check
+	At trust.Time
+	// all certificates must allow this use
+	Use Use
+	// the first certificate acts as an issuer: if it is a CA, it counts against path lengths
+	FirstIsCertificateIssuer bool
 	// Renewed allows the path to start at any certificate with the same name and key.
 	Renewed bool
 	Avoid   func(*Certificate) bool // if not nil, the path has no certificate for which it returns true

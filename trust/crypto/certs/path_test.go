@@ -55,8 +55,14 @@ func TestPath(t *testing.T) {
 		"no roots":                       {leaf, list(sub, root), nil, nil, nil},
 		"other key under the same name":  {sub, nil, list(otherRoot), nil, certs.ErrSignature},
 		"self-signed, not a root":        {pinned, list(pinned), list(root), nil, certs.ErrNotCA},
-		"path length 0 with a CA below":  {underZero.issue(t, leafTemplate("Leaf")), list(underZero, subZero), list(root), nil, nil},
-		"end entity as issuer":           {leafAsCA, list(leaf, sub), list(root), nil, certs.ErrNotCA},
+		"path length 0 with a CA below": {
+			underZero.issue(t, leafTemplate("Leaf")),
+			list(underZero, subZero),
+			list(root),
+			nil,
+			nil,
+		},
+		"end entity as issuer": {leafAsCA, list(leaf, sub), list(root), nil, certs.ErrNotCA},
 	} {
 		got, err := pathTo(c.leaf.Certificate, c.intermediates, c.roots)
 		if !slices.Equal(got, c.want) {

@@ -27,7 +27,10 @@ type pointNames struct {
 // A directoryName has no server, so it is no address by itself. But if an LDAP URI names only a server and a base, such as
 // ldap://host/c=cn, and a directoryName lies below that base, the result has the address of that entry instead.
 func (c *Certificate) CRLAddresses() (addresses []string) {
-	for _, uri := range append(readPoints(c.crlPoints, c.RawIssuer).uris, readPoints(c.deltaPoints, c.RawIssuer).uris...) {
+	for _, uri := range append(
+		readPoints(c.crlPoints, c.RawIssuer).uris,
+		readPoints(c.deltaPoints, c.RawIssuer).uris...,
+	) {
 		if !slices.Contains(addresses, uri) {
 			addresses = append(addresses, uri)
 		}
@@ -65,7 +68,8 @@ func readPoints(value cryptobyte.String, issuer []byte) (names pointNames) {
 		return names
 	}
 	for list.ReadASN1(&point, asn1.SEQUENCE) {
-		if point.ReadASN1(&name, asn1.Tag(0).Constructed().ContextSpecific()) && point.Empty() { // no reasons and no cRLIssuer
+		// no reasons and no cRLIssuer
+		if point.ReadASN1(&name, asn1.Tag(0).Constructed().ContextSpecific()) && point.Empty() {
 			before := len(names.uris)
 			names.read(name, issuer)
 			if len(names.uris) > before {
@@ -98,7 +102,8 @@ func (n *pointNames) read(choice cryptobyte.String, issuer cryptobyte.String) {
 	if !choice.ReadAnyASN1(&names, &tag) {
 		return
 	}
-	if tag == asn1.Tag(1).Constructed().ContextSpecific() && issuer.ReadASN1(&name, asn1.SEQUENCE) { // nameRelativeToCRLIssuer
+	// nameRelativeToCRLIssuer
+	if tag == asn1.Tag(1).Constructed().ContextSpecific() && issuer.ReadASN1(&name, asn1.SEQUENCE) {
 		n.addDN(der.Sequence(name, der.Set(names)))
 		return
 	}
@@ -145,5 +150,6 @@ func (s *Scope) Covers(c *Certificate, points []crladdress.Point) bool {
 	if s.SomeReasons || (s.OnlyUsers && c.CA) || (s.OnlyCAs && !c.CA) {
 		return false
 	}
-	return !s.Named || slices.ContainsFunc(s.Points, func(p crladdress.Point) bool { return slices.Contains(points, p) })
+	return !s.Named ||
+		slices.ContainsFunc(s.Points, func(p crladdress.Point) bool { return slices.Contains(points, p) })
 }

@@ -25,11 +25,20 @@ var pointCases = []struct {
 	want   []string
 }{
 	{[][]byte{fullName(directory)}, nil},
-	{[][]byte{fullName(uriName("ftp://a/1"), uriName("http://a/1")), fullName(uriName("http://a/1"))}, []string{"ftp://a/1", "http://a/1"}},
+	{
+		[][]byte{fullName(uriName("ftp://a/1"), uriName("http://a/1")), fullName(uriName("http://a/1"))},
+		[]string{"ftp://a/1", "http://a/1"},
+	},
 	{[][]byte{fullName(uriName("ldap://a/o=\xd6\xd0\xb9\xfa"))}, []string{"ldap://a/o=中国"}},
 	{[][]byte{fullName(directory), fullName(uriName("Ldap://a:3890/c=cn"))}, []string{"ldap://a:3890/CN=crl 2,C=CN"}},
-	{[][]byte{fullName(directory, uriName("ldap://a/cn=crl 2,c=cn"), uriName("ldap://a/c=de"))}, []string{"ldap://a/cn=crl 2,c=cn", "ldap://a/c=de"}},
-	{[][]byte{der.Tagged(0, der.Tagged(1, rdn(3, "crl3"))), fullName(uriName("ldap://a"))}, []string{"ldap://a:389/CN=crl3,C=CN"}},
+	{
+		[][]byte{fullName(directory, uriName("ldap://a/cn=crl 2,c=cn"), uriName("ldap://a/c=de"))},
+		[]string{"ldap://a/cn=crl 2,c=cn", "ldap://a/c=de"},
+	},
+	{
+		[][]byte{der.Tagged(0, der.Tagged(1, rdn(3, "crl3"))), fullName(uriName("ldap://a"))},
+		[]string{"ldap://a:389/CN=crl3,C=CN"},
+	},
 	{[][]byte{append(fullName(uriName("http://a/some-reasons")), 0x81, 2, 6, 0x40)}, nil},
 }
 

@@ -66,9 +66,19 @@ func TestPathLength(t *testing.T) {
 		{"a CA below length 0", under.Certificate, certs.PathOptions{}, true}, // the leaf does not count
 		{"a CA below length 0, to issue", under.Certificate, certs.PathOptions{FirstIsCertificateIssuer: true}, false},
 		{"an end entity below that", under.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{}, false},
-		{"an end entity, to issue", sub.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{FirstIsCertificateIssuer: true}, true},
+		{
+			"an end entity, to issue",
+			sub.issue(t, leafTemplate("Leaf")).Certificate,
+			certs.PathOptions{FirstIsCertificateIssuer: true},
+			true,
+		},
 		{"the CA's new key", selfIssued.Certificate, certs.PathOptions{FirstIsCertificateIssuer: true}, true},
-		{"an end entity under the CA's new key", selfIssued.issue(t, leafTemplate("Leaf")).Certificate, certs.PathOptions{}, true},
+		{
+			"an end entity under the CA's new key",
+			selfIssued.issue(t, leafTemplate("Leaf")).Certificate,
+			certs.PathOptions{},
+			true,
+		},
 	} {
 		path, err := pool.Path(c.of, c.ask, nil)
 		if c.wants != (err == nil) || (!c.wants && !errors.Is(err, certs.ErrPathLength)) {

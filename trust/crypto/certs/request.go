@@ -15,7 +15,10 @@ const maxRequest = 16 << 10 // bytes
 
 // MakeRequest creates a certificate request (PKCS #10) for key, with the subject that Template gives a common name.
 func MakeRequest(rand io.Reader, commonName string, key *sm2sig.PrivateKey) ([]byte, error) {
-	t := &smx509.CertificateRequest{Subject: pkix.Name{CommonName: ShortName(commonName), Country: []string{"CN"}}, SignatureAlgorithm: smx509.SM2WithSM3}
+	t := &smx509.CertificateRequest{
+		Subject:            pkix.Name{CommonName: ShortName(commonName), Country: []string{"CN"}},
+		SignatureAlgorithm: smx509.SM2WithSM3,
+	}
 	der, err := smx509.CreateCertificateRequest(rand, t, key.CryptoSigner())
 	if err != nil {
 		return nil, fmt.Errorf("making a certificate request: %w", err)

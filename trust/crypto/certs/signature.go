@@ -26,7 +26,11 @@ type envelope struct {
 }
 
 // parse reads the envelope. It calls parseTBS with the signed part, which errors call tbsName. parseTBS returns the signed algorithm.
-func (e *envelope) parse(input cryptobyte.String, tbsName string, parseTBS func(cryptobyte.String) (cryptobyte.String, error)) error {
+func (e *envelope) parse(
+	input cryptobyte.String,
+	tbsName string,
+	parseTBS func(cryptobyte.String) (cryptobyte.String, error),
+) error {
 	var whole, outerAlg cryptobyte.String
 	switch {
 	case !input.ReadASN1(&whole, asn1.SEQUENCE):
@@ -101,7 +105,11 @@ var pssHashes = func() map[string]crypto.Hash {
 		for _, null := range []bool{true, false} {
 			identifier := der.Sequence(der.OID(2, 16, 840, 1, 101, 3, 4, 2, last), der.If(null, stdasn1.NullBytes))
 			mgf1 := der.Sequence(der.OID(1, 2, 840, 113549, 1, 1, 8), identifier)
-			known[string(der.Sequence(der.Tagged(0, identifier), der.Tagged(1, mgf1), der.Tagged(2, der.Int(hash.Size()))))] = hash
+			known[string(der.Sequence(
+				der.Tagged(0, identifier),
+				der.Tagged(1, mgf1),
+				der.Tagged(2, der.Int(hash.Size())),
+			))] = hash
 		}
 	}
 	return known
@@ -117,7 +125,9 @@ func parsePSS(params cryptobyte.String) signatureScheme {
 
 // fits reports whether the key type matches the scheme.
 func (s signatureScheme) fits(key publicKey) bool {
-	return (s.kind == digests.SM2 && key.sm2 != nil) || (s.kind == digests.ECDSA && key.ec != nil) || (s.kind == digests.RSA && key.rsa != nil)
+	return (s.kind == digests.SM2 && key.sm2 != nil) ||
+		(s.kind == digests.ECDSA && key.ec != nil) ||
+		(s.kind == digests.RSA && key.rsa != nil)
 }
 
 // verify checks a signature. The key type must match the scheme, so ECDSA and SM2 cannot be confused.

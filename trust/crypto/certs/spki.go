@@ -57,8 +57,12 @@ func readKey(spki cryptobyte.String) (key publicKey, defect string, err error) {
 	var content, identifier cryptobyte.String
 	var algorithm, curve stdasn1.ObjectIdentifier
 	var data []byte
-	if !spki.ReadASN1(&content, asn1.SEQUENCE) || !spki.Empty() || !content.ReadASN1(&identifier, asn1.SEQUENCE) ||
-		!identifier.ReadASN1ObjectIdentifier(&algorithm) || !content.ReadASN1BitStringAsBytes(&data) || !content.Empty() {
+	if !spki.ReadASN1(&content, asn1.SEQUENCE) ||
+		!spki.Empty() ||
+		!content.ReadASN1(&identifier, asn1.SEQUENCE) ||
+		!identifier.ReadASN1ObjectIdentifier(&algorithm) ||
+		!content.ReadASN1BitStringAsBytes(&data) ||
+		!content.Empty() {
 		return key, "", errors.New("malformed SubjectPublicKeyInfo")
 	}
 	parameters := identifier
@@ -87,7 +91,11 @@ func readRSA(der cryptobyte.String) (_ *rsa.PublicKey, bits int, _ error) {
 	var content cryptobyte.String
 	n := new(big.Int)
 	e := 0
-	if !der.ReadASN1(&content, asn1.SEQUENCE) || !der.Empty() || !content.ReadASN1Integer(n) || !content.ReadASN1Integer(&e) || !content.Empty() {
+	if !der.ReadASN1(&content, asn1.SEQUENCE) ||
+		!der.Empty() ||
+		!content.ReadASN1Integer(n) ||
+		!content.ReadASN1Integer(&e) ||
+		!content.Empty() {
 		return nil, 0, errors.New("malformed RSA key")
 	}
 	bits = n.BitLen()
@@ -97,7 +105,8 @@ func readRSA(der cryptobyte.String) (_ *rsa.PublicKey, bits int, _ error) {
 	case bits%2 == 1 || n.Sign() < 0 || n.Bit(0) == 0:
 		return nil, bits, errors.New("RSA with a modulus that is negative, even, or of an odd number of bits")
 	case e < minRSAExponent || e > maxRSAExponent || e%2 == 0:
-		return nil, bits, fmt.Errorf("RSA with exponent %d, want an odd one from %d to %d", e, minRSAExponent, maxRSAExponent)
+		return nil, bits, fmt.Errorf("RSA with exponent %d, want an odd one from %d to %d",
+			e, minRSAExponent, maxRSAExponent)
 	}
 	return &rsa.PublicKey{N: n, E: e}, bits, nil
 }

@@ -38,7 +38,13 @@ func readTime(s *cryptobyte.String) (trust.Time, error) {
 	}
 	offset := r.zone()
 	t := time.Date(year, time.Month(month), day, hour, minute, second, 0, time.UTC)
-	if r.bad || len(r.rest) > 0 || t.Month() != time.Month(month) || t.Day() != day || hour > 23 || minute > 59 || second > 59 {
+	if r.bad ||
+		len(r.rest) > 0 ||
+		t.Month() != time.Month(month) ||
+		t.Day() != day ||
+		hour > 23 ||
+		minute > 59 ||
+		second > 59 {
 		return 0, errTime
 	}
 	t = t.Add(-offset)

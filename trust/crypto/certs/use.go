@@ -44,7 +44,12 @@ const (
 )
 
 // serverAndCodePurposes lists the web server and code signing purposes outside pkixPurposes.
-var serverAndCodePurposes = []string{"1.3.6.1.4.1.311.10.3.3", "2.16.840.1.113730.4.1", "1.3.6.1.4.1.311.2.1.21", "1.3.6.1.4.1.311.2.1.22"}
+var serverAndCodePurposes = []string{
+	"1.3.6.1.4.1.311.10.3.3",
+	"2.16.840.1.113730.4.1",
+	"1.3.6.1.4.1.311.2.1.21",
+	"1.3.6.1.4.1.311.2.1.22",
+}
 
 // CanSign checks that the certificate allows its key to sign for u. It requires a supported algorithm, a matching extended key usage,
 // and no unknown critical extension. A certificate without extended key usage allows both uses, as real time-stamping certificates need.

@@ -34,10 +34,20 @@ func TestNamed(t *testing.T) {
 
 // The digests of "abc" are the examples of GB/T 32905 and FIPS 180.
 func TestSum(t *testing.T) {
-	for a, want := range map[Algorithm]string{SM3: "66c7f0f4", SHA256: "ba7816bf", SHA384: "cb00753f", SHA512: "ddaf35a1", SHA224: "", SHA1: "", MD5: "", "": ""} {
+	for a, want := range map[Algorithm]string{
+		SM3:    "66c7f0f4",
+		SHA256: "ba7816bf",
+		SHA384: "cb00753f",
+		SHA512: "ddaf35a1",
+		SHA224: "",
+		SHA1:   "",
+		MD5:    "",
+		"":     "",
+	} {
 		sum := a.Sum([]byte("a"), []byte("bc"))
 		if !strings.HasPrefix(hex.EncodeToString(sum), want) || len(sum) != a.Size() || a.Accepted() != (want != "") {
-			t.Errorf("%s: Sum = %x, Size = %d, Accepted = %v, want a sum that starts with %q", a, sum, a.Size(), a.Accepted(), want)
+			t.Errorf("%s: Sum = %x, Size = %d, Accepted = %v, want a sum that starts with %q",
+				a, sum, a.Size(), a.Accepted(), want)
 		}
 	}
 }

@@ -33,7 +33,12 @@ func (k *PublicKey) Encrypt(message []byte, order Order) ([]byte, error) {
 	if order == C1C2C3 {
 		layout = sm2.C1C2C3
 	}
-	ciphertext, err := sm2.Encrypt(rand.Reader, k.point, message, sm2.NewPlainEncrypterOpts(sm2.MarshalUncompressed, layout))
+	ciphertext, err := sm2.Encrypt(
+		rand.Reader,
+		k.point,
+		message,
+		sm2.NewPlainEncrypterOpts(sm2.MarshalUncompressed, layout),
+	)
 	if err != nil {
 		return nil, fmt.Errorf("encrypting to key %s: %w", k.id.Short(), err)
 	}

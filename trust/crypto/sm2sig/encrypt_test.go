@@ -15,7 +15,10 @@ func TestEncryptionOrders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for order, ciphertext := range map[Order][]byte{C1C2C3: old, C1C3C2: slices.Concat(old[:65], old[68:], old[65:68])} {
+	for order, ciphertext := range map[Order][]byte{
+		C1C2C3: old,
+		C1C3C2: slices.Concat(old[:65], old[68:], old[65:68]),
+	} {
 		if got, err := key.Decrypt(ciphertext, order); string(got) != "abc" {
 			t.Errorf("Decrypt in order %d = %q, %v, want abc", order, got, err)
 		}

@@ -65,9 +65,14 @@ func TestOpenSSL(t *testing.T) {
 	}
 	sig, err := ours.Sign(message)
 	write("ours.sig", sig, err)
-	must(append([]string{"pkeyutl", "-verify", "-inkey", file("ours.pem"), "-passin", pass, "-sigfile", file("ours.sig")}, digest...)...)
+	must(append([]string{
+		"pkeyutl", "-verify", "-inkey", file("ours.pem"), "-passin", pass, "-sigfile", file("ours.sig"),
+	}, digest...)...)
 
-	must("pkcs8", "-topk8", "-in", file("theirs.pem"), "-out", file("theirs.enc"), "-passout", pass, "-v2", "aes-256-cbc", "-v2prf", "hmacWithSHA256")
+	must(
+		"pkcs8", "-topk8", "-in", file("theirs.pem"), "-out", file("theirs.enc"), "-passout", pass,
+		"-v2", "aes-256-cbc", "-v2prf", "hmacWithSHA256",
+	)
 	theirs, err := DecryptPEM(read("theirs.enc"), []byte("secret"))
 	if err != nil {
 		t.Fatalf("DecryptPEM(OpenSSL's key) = %v", err)
@@ -93,7 +98,10 @@ func TestBouncyCastle(t *testing.T) {
 	tier.Need(t, "/usr/share/java/bcpkix.jar")
 	k := generate(t)
 	dir := t.TempDir()
-	for name, content := range map[string][]byte{"ours.pem": succeed(k.EncryptPEM(passphrase)), "passphrase": passphrase} {
+	for name, content := range map[string][]byte{
+		"ours.pem":   succeed(k.EncryptPEM(passphrase)),
+		"passphrase": passphrase,
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
 			t.Fatal(err)
 		}

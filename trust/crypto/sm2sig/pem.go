@@ -39,7 +39,12 @@ var (
 	oidHMACSM3 = asn1.ObjectIdentifier{1, 2, 156, 10197, 1, 401, 2}
 	// knownPRFs are HMAC with SM3, SHA-1, SHA-224, SHA-256, SHA-384 and SHA-512.
 	knownPRFs = []asn1.ObjectIdentifier{
-		oidHMACSM3, {1, 2, 840, 113549, 2, 7}, {1, 2, 840, 113549, 2, 8}, {1, 2, 840, 113549, 2, 9}, {1, 2, 840, 113549, 2, 10}, {1, 2, 840, 113549, 2, 11},
+		oidHMACSM3,
+		{1, 2, 840, 113549, 2, 7},
+		{1, 2, 840, 113549, 2, 8},
+		{1, 2, 840, 113549, 2, 9},
+		{1, 2, 840, 113549, 2, 10},
+		{1, 2, 840, 113549, 2, 11},
 	}
 	// cbcBlockSizes has the bytes in a block of SM4, AES-128, AES-192, AES-256, and Triple DES, which `openssl req` 3.0 uses.
 	cbcBlockSizes = map[string]int{

@@ -28,21 +28,39 @@ func TestKeyFileByGmSSLsRules(t *testing.T) {
 		curve = "06082a811ccf5501822d"
 		// The blanks are the rounds, then the salt, the IV and the encrypted key. HMAC-SM3 has no parameters.
 		layout = "30820106" + "3061" + "06092a864886f70d01050d" + "3054" +
-			"3034" + "06092a864886f70d01050c" + "3027" + "0410%[2]s" + "0203%06[1]x" + "020110" + "300b" + "06092a811ccf5501831102" +
+			"3034" + "06092a864886f70d01050c" + "3027" + "0410%[2]s" + "0203%06[1]x" + "020110" + "300b" +
+			"06092a811ccf5501831102" +
 			"301c" + "06082a811ccf55016802" + "0410%[3]s" + "0481a0%[4]s"
 	)
 	k := fixedKey(t, "00"+sampleD[2:]) // the scalar must keep its 32 bytes
 	spki := k.Public().Bytes()
-	plain := succeed(hex.DecodeString(fmt.Sprintf("308193"+"020100"+"3013"+"06072a8648ce3d0201"+curve+
-		"0479"+"3077"+"020101"+"0420%064x"+"a00a"+curve+"a144"+"034200%x"+"0a0a0a0a0a0a0a0a0a0a", k.key.D, spki[len(spki)-65:])))
+	plain := succeed(hex.DecodeString(fmt.Sprintf(
+		"308193"+"020100"+"3013"+"06072a8648ce3d0201"+curve+
+			"0479"+"3077"+"020101"+"0420%064x"+"a00a"+curve+"a144"+"034200%x"+"0a0a0a0a0a0a0a0a0a0a",
+		k.key.D,
+		spki[len(spki)-65:],
+	)))
 	encrypt := func(rounds int, salt, iv []byte) []byte {
 		out := make([]byte, len(plain))
-		cipher.NewCBCEncrypter(succeed(sm4.NewCipher(succeed(pbkdf2.Key(sm3.New, string(passphrase), salt, rounds, 16)))), iv).CryptBlocks(out, plain)
-		return succeed(hex.DecodeString(fmt.Sprintf(layout, rounds, hex.EncodeToString(salt), hex.EncodeToString(iv), hex.EncodeToString(out))))
+		cipher.NewCBCEncrypter(
+			succeed(sm4.NewCipher(succeed(pbkdf2.Key(sm3.New, string(passphrase), salt, rounds, 16)))),
+			iv,
+		).CryptBlocks(out, plain)
+		return succeed(
+			hex.DecodeString(fmt.Sprintf(
+				layout,
+				rounds,
+				hex.EncodeToString(salt),
+				hex.EncodeToString(iv),
+				hex.EncodeToString(out),
+			)),
+		)
 	}
 
 	block, _ := pem.Decode(succeed(k.EncryptPEMForGmSSL(passphrase)))
-	found := regexp.MustCompile("^" + fmt.Sprintf(layout, Rounds, "(.{32})", "(.{32})", ".{320}") + "$").FindStringSubmatch(hex.EncodeToString(block.Bytes))
+	found := regexp.MustCompile(
+		"^" + fmt.Sprintf(layout, Rounds, "(.{32})", "(.{32})", ".{320}") + "$",
+	).FindStringSubmatch(hex.EncodeToString(block.Bytes))
 	if found == nil || block.Type != "ENCRYPTED PRIVATE KEY" {
 		t.Fatalf("EncryptPEMForGmSSL() = %s %x, want GmSSL's layout", block.Type, block.Bytes)
 	}

@@ -78,27 +78,60 @@ func TestDecryptPEMRejects(t *testing.T) {
 		{"wrong passphrase", good, []byte("correct horse"), ErrPassphrase, ""},
 		{"no passphrase", good, nil, ErrPassphrase, ""},
 		{"cut", pemOf(encryptedType, block.Bytes[:len(block.Bytes)-1]), passphrase, ErrPassphrase, ""},
-		{"byte after the end", pemOf(encryptedType, append(bytes.Clone(block.Bytes), 0)), passphrase, ErrPassphrase, ""},
+		{
+			"byte after the end",
+			pemOf(encryptedType, append(bytes.Clone(block.Bytes), 0)),
+			passphrase,
+			ErrPassphrase,
+			"",
+		},
 		{"bad padding", pemOf(encryptedType, badPadding), passphrase, ErrPassphrase, ""},
 		{"in the clear", pemOf("PRIVATE KEY", clear), passphrase, ErrNotEncrypted, ""},
 		{"in the clear, without passphrase", pemOf("PRIVATE KEY", clear), nil, ErrNotEncrypted, ""},
 		{"SEC 1", pemOf("EC PRIVATE KEY", clear), passphrase, ErrNotEncrypted, ""},
 		{"in the clear under the encrypted type", pemOf(encryptedType, clear), nil, ErrPassphrase, ""},
-		{"in the clear under the encrypted type, with passphrase", pemOf(encryptedType, clear), passphrase, ErrPassphrase, ""},
+		{
+			"in the clear under the encrypted type, with passphrase",
+			pemOf(encryptedType, clear),
+			passphrase,
+			ErrPassphrase,
+			"",
+		},
 		{"public key", pemOf("PUBLIC KEY", k.Public().Bytes()), passphrase, nil, `type "PUBLIC KEY"`},
 		{"P-256 inside", encrypted(p256, fast), passphrase, nil, "not an SM2 key"},
-		{"too many rounds", encrypted(k.key, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, maxRounds+1)), passphrase, nil, "2000001 rounds"},
+		{
+			"too many rounds",
+			encrypted(k.key, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, maxRounds+1)),
+			passphrase,
+			nil,
+			"2000001 rounds",
+		},
 		{"scrypt", encrypted(k.key, pkcs.NewScryptOpts(16, 2, 1, 1)), passphrase, nil, "want PBKDF2"},
-		{"HMAC-SHA-512/256", encrypted(k.key, pkcs.NewPBKDF2Opts(pkcs.SHA512_256, 16, 1)), passphrase, nil, "unsupported algorithm 1.2.840.113549.2.13"},
+		{
+			"HMAC-SHA-512/256",
+			encrypted(k.key, pkcs.NewPBKDF2Opts(pkcs.SHA512_256, 16, 1)),
+			passphrase,
+			nil,
+			"unsupported algorithm 1.2.840.113549.2.13",
+		},
 		{"half a block", pemOf(encryptedType, halfBlock), passphrase, ErrPassphrase, ""},
 		{"two blocks", append(bytes.Clone(good), good...), passphrase, nil, "nothing after it"},
 		{"text after", append(bytes.Clone(good), "more"...), passphrase, nil, "nothing after it"},
 		{"no PEM", block.Bytes, passphrase, nil, "no PEM block"},
 		{"empty", nil, passphrase, nil, "no PEM block"},
-		{"too long", append(bytes.Clone(good), bytes.Repeat([]byte("\n"), maxPEMSize)...), passphrase, nil, "want at most"},
+		{
+			"too long",
+			append(bytes.Clone(good), bytes.Repeat([]byte("\n"), maxPEMSize)...),
+			passphrase,
+			nil,
+			"want at most",
+		},
 	} {
 		k, err := DecryptPEM(c.data, c.pass)
-		if err == nil || k != nil || (c.want != nil && !errors.Is(err, c.want)) || !strings.Contains(err.Error(), c.text) {
+		if err == nil ||
+			k != nil ||
+			(c.want != nil && !errors.Is(err, c.want)) ||
+			!strings.Contains(err.Error(), c.text) {
 			t.Errorf("DecryptPEM(%s) = %v, %v, want an error %v %q", c.name, k, err, c.want, c.text)
 		}
 	}
@@ -110,7 +143,11 @@ func pemOf(kind string, der []byte) []byte {
 
 func FuzzDecryptPEM(f *testing.F) {
 	k := fixedKey(f, sampleD)
-	der, err := pkcs8.MarshalPrivateKey(k.key, passphrase, pkcs.NewPBESEncrypter(pkcs.SM4CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 1)))
+	der, err := pkcs8.MarshalPrivateKey(
+		k.key,
+		passphrase,
+		pkcs.NewPBESEncrypter(pkcs.SM4CBC, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 1)),
+	)
 	if err != nil {
 		f.Fatal(err)
 	}

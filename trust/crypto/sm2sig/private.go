@@ -66,7 +66,8 @@ func (k *PrivateKey) SignRaw(message []byte) ([]byte, error) {
 	}
 	rs, form := Normalize(der)
 	if form != FormDER {
-		return nil, fmt.Errorf("signing with key %s: the library returned a malformed signature of %d bytes", k.public.ID().Short(), len(der))
+		return nil, fmt.Errorf("signing with key %s: the library returned a malformed signature of %d bytes",
+			k.public.ID().Short(), len(der))
 	}
 	return rs, nil
 }
@@ -81,7 +82,8 @@ func (s cryptoSigner) Public() crypto.PublicKey { return s.public.point }
 
 func (s cryptoSigner) Sign(_ io.Reader, message []byte, opts crypto.SignerOpts) ([]byte, error) {
 	if opts != nil && opts.HashFunc() != 0 {
-		return nil, fmt.Errorf("signing with key %s: asked to sign a %s digest, want the message", s.public.ID().Short(), opts.HashFunc())
+		return nil, fmt.Errorf("signing with key %s: asked to sign a %s digest, want the message",
+			s.public.ID().Short(), opts.HashFunc())
 	}
 	return s.PrivateKey.Sign(message)
 }

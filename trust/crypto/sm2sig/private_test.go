@@ -109,7 +109,12 @@ func TestCryptoSigner(t *testing.T) {
 		t.Errorf("CryptoSigner().Public() = %v, want the key's point", signer.Public())
 	}
 	message := bytes.Repeat([]byte("to be signed "), 10)
-	for _, opts := range []crypto.SignerOpts{nil, sm2.NewSM2SignerOption(true, nil), sm2.NewSM2SignerOption(false, nil), crypto.Hash(0)} {
+	for _, opts := range []crypto.SignerOpts{
+		nil,
+		sm2.NewSM2SignerOption(true, nil),
+		sm2.NewSM2SignerOption(false, nil),
+		crypto.Hash(0),
+	} {
 		der, err := signer.Sign(rand.Reader, message, opts)
 		if err != nil || !k.Public().Verify(message, der) {
 			t.Errorf("Sign(message, %T): %v, want a signature of the message", opts, err)

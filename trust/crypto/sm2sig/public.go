@@ -68,7 +68,10 @@ func ParsePublicKey(spki []byte) (*PublicKey, error) {
 
 func (k *PublicKey) parse(spki []byte) error {
 	if len(spki) != SPKISize {
-		return fmt.Errorf("reading an SM2 public key: %d bytes, want the %d of a SubjectPublicKeyInfo with an uncompressed point", len(spki), SPKISize)
+		return fmt.Errorf(
+			"reading an SM2 public key: %d bytes, want the %d of a SubjectPublicKeyInfo with an uncompressed point",
+			len(spki), SPKISize,
+		)
 	}
 	if !bytes.HasPrefix(spki, []byte(spkiPrefix)) {
 		return errors.New("reading an SM2 public key: not a DER SubjectPublicKeyInfo of id-ecPublicKey on sm2p256v1")

@@ -31,7 +31,8 @@ const selfTestRounds = batchSize + 8
 func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error)) error {
 	var checks []fixedbase.Check
 	var want []fixedbase.Outcome
-	both := func(table *fixedbase.Table, e [32]byte, sig fixedbase.Signature) { // unchanged, and with one bit of e flipped
+	// unchanged, and with one bit of e flipped
+	both := func(table *fixedbase.Table, e [32]byte, sig fixedbase.Signature) {
 		checks = append(checks, fixedbase.Check{Table: table, Digest: e, Signature: sig})
 		e[len(checks)%len(e)] ^= 1 << (len(checks) % 8)
 		checks = append(checks, fixedbase.Check{Table: table, Digest: e, Signature: sig})
@@ -77,7 +78,8 @@ func selfTest(newTable func(point []byte, window int) (*fixedbase.Table, error))
 	for i := range checks {
 		got := checks[i].Table.Verify(&checks[i].Digest, &checks[i].Signature)
 		if got != want[i] || outcomes[i] != want[i] {
-			return fmt.Errorf("running the self-test: %w: signature %d gave %d alone and %d in a batch, want %d", ErrSelfTest, i, got, outcomes[i], want[i])
+			return fmt.Errorf("running the self-test: %w: signature %d gave %d alone and %d in a batch, want %d",
+				ErrSelfTest, i, got, outcomes[i], want[i])
 		}
 	}
 	return nil

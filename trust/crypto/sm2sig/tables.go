@@ -254,5 +254,11 @@ type TablesStats struct {
 func (t *Tables) Stats() TablesStats {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return TablesStats{Known: len(t.known), Tables: len(t.built), Bytes: t.used, Budget: t.budget, Missed: uint64(t.clock.Load())}
+	return TablesStats{
+		Known:  len(t.known),
+		Tables: len(t.built),
+		Bytes:  t.used,
+		Budget: t.budget,
+		Missed: uint64(t.clock.Load()),
+	}
 }

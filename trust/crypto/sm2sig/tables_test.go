@@ -274,8 +274,10 @@ func TestSelfTest(t *testing.T) {
 	other := generate(t).Public().Point()[1:]
 	rejected := errors.New("rejected")
 	for name, broken := range map[string]func(point []byte, window int) (*fixedbase.Table, error){
-		"tables of another key": func(_ []byte, w int) (*fixedbase.Table, error) { return fixedbase.NewTable(other, w) },
-		"no tables":             func([]byte, int) (*fixedbase.Table, error) { return nil, rejected },
+		"tables of another key": func(_ []byte, w int) (*fixedbase.Table, error) {
+			return fixedbase.NewTable(other, w)
+		},
+		"no tables": func([]byte, int) (*fixedbase.Table, error) { return nil, rejected },
 		"another key's only for keys that are no sample": func(p []byte, w int) (*fixedbase.Table, error) {
 			if bytes.Equal(p, fromHex(samplePoint)) {
 				return fixedbase.NewTable(p, w)

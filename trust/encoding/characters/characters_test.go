@@ -86,6 +86,7 @@ func TestPrintableCount(t *testing.T) {
 		wantSum = 34_069_407_092
 	)
 	if n != wantN || sum != wantSum {
-		t.Errorf("%d characters are printable, their sum is %d; want %d, %d: rule J4 of docs/spec.md fixes the set", n, sum, wantN, wantSum)
+		t.Errorf("%d characters are printable, their sum is %d; want %d, %d: rule J4 of docs/spec.md fixes the set",
+			n, sum, wantN, wantSum)
 	}
 }

@@ -21,9 +21,11 @@ type Encoding uint8
 
 // The encodings.
 const (
-	UTF8    Encoding = iota
-	GB18030          // the edition of 2022
-	GBK              // GB 18030 and the byte 80, which Windows writes for €; programs that declare GBK or GB 2312 often write more
+	UTF8 Encoding = iota
+	// the edition of 2022
+	GB18030
+	// GB 18030 and the byte 80, which Windows writes for €; programs that declare GBK or GB 2312 often write more
+	GBK
 )
 
 // Named returns the encoding with a label such as GBK, in any letter case. ok is false if there is none.

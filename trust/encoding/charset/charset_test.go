@@ -38,7 +38,10 @@ func TestGB18030(t *testing.T) {
 	if got, ok := charset.GB18030.Decode([]byte(in)); !ok || got != want {
 		t.Errorf("Decode(% x) = %+q, %v, want %+q", in, got, ok, want)
 	}
-	for _, in := range []string{"\x80", "\x81\x7f", "\x81\xff", "\x81\x3a\x81\x30", "\x81\x30\x81", "\x84\x31\xa5\x30", "\x8f\x39\xfe\x39", "\xe3\x32\x9a\x36"} {
+	for _, in := range []string{
+		"\x80", "\x81\x7f", "\x81\xff", "\x81\x3a\x81\x30", "\x81\x30\x81", "\x84\x31\xa5\x30",
+		"\x8f\x39\xfe\x39", "\xe3\x32\x9a\x36",
+	} {
 		if got, ok := charset.GB18030.Decode([]byte(in)); ok {
 			t.Errorf("Decode(% x) = %+q, want it refused", in, got)
 		}
@@ -65,7 +68,13 @@ func TestGuess(t *testing.T) {
 }
 
 func TestDecodeUTF16(t *testing.T) {
-	for in, want := range map[string]string{"\x9f\x99\xd8\x40\xdc\x00": "龙𠀀", "\x9f\x99\x00": "", "\xd8\x40": "", "\xd8\x40\x9f\x99": "", "\xdc\x00\xdc\x00": ""} {
+	for in, want := range map[string]string{
+		"\x9f\x99\xd8\x40\xdc\x00": "龙𠀀",
+		"\x9f\x99\x00":             "",
+		"\xd8\x40":                 "",
+		"\xd8\x40\x9f\x99":         "",
+		"\xdc\x00\xdc\x00":         "",
+	} {
 		if got, ok := charset.DecodeUTF16([]byte(in), binary.BigEndian); got != want || ok != (want != "") {
 			t.Errorf("DecodeUTF16(% x) = %q, %v, want %q", in, got, ok, want)
 		}
@@ -74,8 +83,13 @@ func TestDecodeUTF16(t *testing.T) {
 
 func TestReader(t *testing.T) {
 	for _, c := range []struct{ label, rest, want string }{
-		{"GBK", "<a>\xb8\xbd</a>", "附"}, {"gb2312", "<a>\xb8\xbd</a>", "附"}, {"GB18030", "<a>\xfe\x59</a>", "\u9fb4"}, {"UTF8", "<a>附</a>", "附"},
-		{"UTF-16", "<a>a</a>", ""}, {"GBK", "<a>\xff</a>", ""}, {"GBK", `<?xml version="1.0" encoding="GBK"?><a>a</a>`, ""},
+		{"GBK", "<a>\xb8\xbd</a>", "附"},
+		{"gb2312", "<a>\xb8\xbd</a>", "附"},
+		{"GB18030", "<a>\xfe\x59</a>", "\u9fb4"},
+		{"UTF8", "<a>附</a>", "附"},
+		{"UTF-16", "<a>a</a>", ""},
+		{"GBK", "<a>\xff</a>", ""},
+		{"GBK", `<?xml version="1.0" encoding="GBK"?><a>a</a>`, ""},
 	} {
 		d := xml.NewDecoder(strings.NewReader(`<?xml version="1.0" encoding="` + c.label + `"?>` + c.rest))
 		d.CharsetReader = charset.Reader

@@ -45,7 +45,8 @@ func TestAllCodesAgainstOtherDecoders(t *testing.T) {
 			for i, code := range codes {
 				if ours, _ := charset.GB18030.Decode(code); ours != theirs[i] {
 					others++
-					if theirs[i] != "" && names.Key(ours) != names.Key(theirs[i]) { // glibc rejects the 18 codes that moved in 2022
+					// glibc rejects the 18 codes that moved in 2022
+					if theirs[i] != "" && names.Key(ours) != names.Key(theirs[i]) {
 						t.Errorf("Decode(% x) = %+q, want %+q", code, ours, theirs[i])
 					}
 				}

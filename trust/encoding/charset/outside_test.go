@@ -18,7 +18,12 @@ func allCodes() (all [][]byte) {
 	}
 	for n := range 189000 + 1<<20 {
 		if n < 39420 || n >= 189000 {
-			all = append(all, []byte{byte(0x81 + n/12600), byte('0' + n/1260%10), byte(0x81 + n/10%126), byte('0' + n%10)})
+			all = append(all, []byte{
+				byte(0x81 + n/12600),
+				byte('0' + n/1260%10),
+				byte(0x81 + n/10%126),
+				byte('0' + n%10),
+			})
 		}
 	}
 	return all

@@ -28,8 +28,11 @@ var accepted = map[string]crladdress.Address{
 		LDAP: true,
 		DN:   "cn=crl1,c=cn",
 	},
-	"HTTP://ca.example/SM2 CA/证%20100%.crl ": {Host: "ca.example:80", URL: "http://ca.example/SM2%20CA/%E8%AF%81%20100%25.crl"},
-	"https://ca.example?id=1":                {Host: "ca.example:443", URL: "https://ca.example/?id=1"},
+	"HTTP://ca.example/SM2 CA/证%20100%.crl ": {
+		Host: "ca.example:80",
+		URL:  "http://ca.example/SM2%20CA/%E8%AF%81%20100%25.crl",
+	},
+	"https://ca.example?id=1": {Host: "ca.example:443", URL: "https://ca.example/?id=1"},
 }
 
 func TestParse(t *testing.T) {
@@ -39,9 +42,20 @@ func TestParse(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		"", "ca.example/ca.crl", "ftp://ca.example/ca.crl", "file:///etc/passwd", "ldap:///cn=crl1,c=cn", "http://user:word@ca.example/",
-		"ldap://ca.example:99999/c=cn", "ldap://ca.example/ca.crl", "ldap://ca.example/cn=%00", "http://ca.example/\r\nHost: x",
-		`ldap://ca.example/o="My Co., Ltd.,c=cn`, "http://127.1/", "http://ca.example/\xff", "http://ca.example/" + strings.Repeat("a", crladdress.MaxBytes),
+		"",
+		"ca.example/ca.crl",
+		"ftp://ca.example/ca.crl",
+		"file:///etc/passwd",
+		"ldap:///cn=crl1,c=cn",
+		"http://user:word@ca.example/",
+		"ldap://ca.example:99999/c=cn",
+		"ldap://ca.example/ca.crl",
+		"ldap://ca.example/cn=%00",
+		"http://ca.example/\r\nHost: x",
+		`ldap://ca.example/o="My Co., Ltd.,c=cn`,
+		"http://127.1/",
+		"http://ca.example/\xff",
+		"http://ca.example/" + strings.Repeat("a", crladdress.MaxBytes),
 	} {
 		if got, err := crladdress.Parse(text); err == nil {
 			t.Errorf("Parse(%q) = %+v, want an error", text, got)
@@ -51,10 +65,18 @@ func TestParse(t *testing.T) {
 
 func TestPoint(t *testing.T) {
 	groups := [][]string{ // the addresses of each group name one point
-		{"ldap://a.example/cn=crl1,o=My CA,c=cn", "LDAP://b.example:2389/CN = CRL1, O=my%20%20ca, C=CN?x", `http://c.example/c=cn,o=My\20CA,cn=crl1`},
+		{
+			"ldap://a.example/cn=crl1,o=My CA,c=cn",
+			"LDAP://b.example:2389/CN = CRL1, O=my%20%20ca, C=CN?x",
+			`http://c.example/c=cn,o=My\20CA,cn=crl1`,
+		},
 		{"ldap://a.example/cn=crl10,o=My CA,c=cn"},
 		{`ldap://a.example/cn=crl1\,o=My CA,c=cn`},
-		{`ldap://a.example/o=My Co.\, Ltd.,c=cn`, "ldap://a.example/O=%22My%20Co.,%20Ltd.%22,C=CN", `ldap://a.example/c=cn, o= "My Co., Ltd." `},
+		{
+			`ldap://a.example/o=My Co.\, Ltd.,c=cn`,
+			"ldap://a.example/O=%22My%20Co.,%20Ltd.%22,C=CN",
+			`ldap://a.example/c=cn, o= "My Co., Ltd." `,
+		},
 		{"http://a.example/a b.crl", "http://A.example:80/a%20b.crl"},
 		{"http://b.example/a b.crl"},
 		{"http://a.example/a b.crl?part=2"},

@@ -101,7 +101,8 @@ func (e *Envelope) Sign(k *sm2sig.PrivateKey) error {
 	id := k.Public().ID().String()
 	kept := slices.DeleteFunc(slices.Clone(e.Signatures), func(s Signature) bool { return s.KeyID == id })
 	if len(kept) >= MaxSignatures {
-		return fmt.Errorf("signing an envelope: it has %d signatures of other keys, want fewer than %d", len(kept), MaxSignatures)
+		return fmt.Errorf("signing an envelope: it has %d signatures of other keys, want fewer than %d",
+			len(kept), MaxSignatures)
 	}
 	e.Signatures = append(kept, Signature{KeyID: id, Sig: sig})
 	return nil

@@ -19,7 +19,8 @@ const (
 
 func TestPAE(t *testing.T) {
 	for _, c := range []struct{ payloadType, payload, want string }{
-		{"http://example.com/HelloWorld", "hello world", "DSSEv1 29 http://example.com/HelloWorld 11 hello world"}, // the example of the DSSE specification
+		// the example of the DSSE specification
+		{"http://example.com/HelloWorld", "hello world", "DSSEv1 29 http://example.com/HelloWorld 11 hello world"},
 		{"", "", "DSSEv1 0  0 "},
 		{"类型", "互通", "DSSEv1 6 类型 6 互通"},
 		{"a", "1 b", "DSSEv1 1 a 3 1 b"},
@@ -120,7 +121,9 @@ func TestSignReplaces(t *testing.T) {
 	first := e.Signatures[0]
 	e.Signatures = append(e.Signatures, first) // as if somebody had added a copy
 	sign(t, e, a)
-	if len(e.Signatures) != 2 || e.Signatures[0].KeyID != b.Public().ID().String() || e.Signatures[1].KeyID != a.Public().ID().String() {
+	if len(e.Signatures) != 2 ||
+		e.Signatures[0].KeyID != b.Public().ID().String() ||
+		e.Signatures[1].KeyID != a.Public().ID().String() {
 		t.Fatalf("signatures after signing twice with one key: %v", e.Signatures)
 	}
 	if bytes.Equal(e.Signatures[1].Sig, first.Sig) {
@@ -135,11 +138,13 @@ func TestSignLeavesRoom(t *testing.T) {
 	}
 	k := generate(t)
 	if err := e.Sign(k); err == nil || len(e.Signatures) != dsse.MaxSignatures {
-		t.Errorf("Sign a full envelope: %v, %d signatures, want an error and %d", err, len(e.Signatures), dsse.MaxSignatures)
+		t.Errorf("Sign a full envelope: %v, %d signatures, want an error and %d",
+			err, len(e.Signatures), dsse.MaxSignatures)
 	}
 	e.Signatures[3].KeyID = k.Public().ID().String()
 	if err := e.Sign(k); err != nil || len(e.Signatures) != dsse.MaxSignatures {
-		t.Errorf("Sign a full envelope that has this key: %v, %d signatures, want %d", err, len(e.Signatures), dsse.MaxSignatures)
+		t.Errorf("Sign a full envelope that has this key: %v, %d signatures, want %d",
+			err, len(e.Signatures), dsse.MaxSignatures)
 	}
 	if err := e.Sign(new(sm2sig.PrivateKey)); err == nil {
 		t.Error("Sign with no key = no error, want one")

@@ -36,7 +36,11 @@ func TestFormatPageCommand(t *testing.T) {
 	keys := pageKeys(t, example["keys"])
 	dir := t.TempDir()
 	for i, signer := range []int{0, 2} {
-		for name, data := range map[string][]byte{"pae": []byte(example["pae"]), "sig": e.Signatures[i].Sig, "key": keys[signer].Bytes()} {
+		for name, data := range map[string][]byte{
+			"pae": []byte(example["pae"]),
+			"sig": e.Signatures[i].Sig,
+			"key": keys[signer].Bytes(),
+		} {
 			if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
 				t.Fatal(err)
 			}

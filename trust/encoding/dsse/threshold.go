@@ -29,12 +29,18 @@ func (e *ThresholdError) Error() string {
 // Each key counts once, even if it is listed twice or signed twice. A signature is tried only under the key that its keyid names.
 // Unknown and invalid signatures are ignored. Errors: ErrPayloadType, *ThresholdError, and a plain error if threshold is below 1 or
 // above the number of distinct keys. On error, signers is nil.
-func (e *Envelope) Verify(payloadType string, keys []*sm2sig.PublicKey, threshold int) (signers []trust.KeyID, err error) {
+func (e *Envelope) Verify(
+	payloadType string,
+	keys []*sm2sig.PublicKey,
+	threshold int,
+) (signers []trust.KeyID, err error) {
 	if e.PayloadType != payloadType {
-		return nil, fmt.Errorf("verifying an envelope: %w: got %.100q, want %q", ErrPayloadType, e.PayloadType, payloadType)
+		return nil, fmt.Errorf("verifying an envelope: %w: got %.100q, want %q",
+			ErrPayloadType, e.PayloadType, payloadType)
 	}
 	if len(e.Signatures) > MaxSignatures {
-		return nil, fmt.Errorf("verifying an envelope: %d signatures, want at most %d", len(e.Signatures), MaxSignatures)
+		return nil, fmt.Errorf("verifying an envelope: %d signatures, want at most %d",
+			len(e.Signatures), MaxSignatures)
 	}
 	listed := make(map[string]*sm2sig.PublicKey, len(keys))
 	for i, key := range keys {
@@ -44,7 +50,8 @@ func (e *Envelope) Verify(payloadType string, keys []*sm2sig.PublicKey, threshol
 		listed[key.ID().String()] = key
 	}
 	if threshold < 1 || threshold > len(listed) {
-		return nil, fmt.Errorf("verifying an envelope: threshold %d with %d distinct keys, want 1 to %d", threshold, len(listed), len(listed))
+		return nil, fmt.Errorf("verifying an envelope: threshold %d with %d distinct keys, want 1 to %d",
+			threshold, len(listed), len(listed))
 	}
 
 	signed := make(map[trust.KeyID]bool, len(listed))
@@ -62,7 +69,11 @@ func (e *Envelope) Verify(payloadType string, keys []*sm2sig.PublicKey, threshol
 		}
 	}
 	if len(signers) < threshold {
-		return nil, fmt.Errorf("verifying an envelope: %w", &ThresholdError{Got: len(signers), Want: threshold, Signers: signers})
+		return nil, fmt.Errorf("verifying an envelope: %w", &ThresholdError{
+			Got:     len(signers),
+			Want:    threshold,
+			Signers: signers,
+		})
 	}
 	return signers, nil
 }

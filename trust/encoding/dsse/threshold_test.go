@@ -55,23 +55,77 @@ func TestVerify(t *testing.T) {
 		{"only strangers", signedBy(stranger), abc, 1, nil, 0},
 		{"a stranger beside", signedBy(stranger, a, b), abc, 2, []*sm2sig.PrivateKey{a, b}, 0},
 		{"a key signed twice", with(signedBy(a), signature(a, id(a))), abc, 2, nil, 1},
-		{"a key signed 64 times", with(signedBy(), slices.Repeat([]dsse.Signature{signature(a, id(a))}, 64)...), abc, 2, nil, 1},
-		{"a key listed twice", signedBy(a, b), []*sm2sig.PublicKey{a.Public(), a.Public(), b.Public()}, 2, []*sm2sig.PrivateKey{a, b}, 0},
-		{"a key listed twice counts once", signedBy(a), []*sm2sig.PublicKey{a.Public(), a.Public(), b.Public()}, 2, nil, 1},
+		{
+			"a key signed 64 times",
+			with(signedBy(), slices.Repeat([]dsse.Signature{signature(a, id(a))}, 64)...),
+			abc,
+			2,
+			nil,
+			1,
+		},
+		{
+			"a key listed twice",
+			signedBy(a, b),
+			[]*sm2sig.PublicKey{a.Public(), a.Public(), b.Public()},
+			2,
+			[]*sm2sig.PrivateKey{a, b},
+			0,
+		},
+		{
+			"a key listed twice counts once",
+			signedBy(a),
+			[]*sm2sig.PublicKey{a.Public(), a.Public(), b.Public()},
+			2,
+			nil,
+			1,
+		},
 		{"a's signature under b's id", with(signedBy(a), signature(a, id(b))), abc, 2, nil, 1},
 		{"a's signature under a stranger's id", with(signedBy(), signature(a, id(stranger))), abc, 1, nil, 0},
 		{"a's signature under no id", with(signedBy(), signature(a, "")), abc, 1, nil, 0},
-		{"a's signature under its id in capitals", with(signedBy(), signature(a, strings.ToUpper(id(a)))), abc, 1, nil, 0},
+		{
+			"a's signature under its id in capitals",
+			with(signedBy(), signature(a, strings.ToUpper(id(a)))),
+			abc,
+			1,
+			nil,
+			0,
+		},
 		{"a stranger under a's id", with(signedBy(), signature(stranger, id(a))), abc, 1, nil, 0},
-		{"a stranger under a's id blocks nobody", before(signedBy(a, b), signature(stranger, id(a))), abc, 2, []*sm2sig.PrivateKey{a, b}, 0},
-		{"a stranger under a's id after a", with(signedBy(a, b), signature(stranger, id(a))), abc, 2, []*sm2sig.PrivateKey{a, b}, 0},
-		{"no signature at all under a's id", before(signedBy(b), dsse.Signature{KeyID: id(a)}), abc, 1, []*sm2sig.PrivateKey{b}, 0},
+		{
+			"a stranger under a's id blocks nobody",
+			before(signedBy(a, b), signature(stranger, id(a))),
+			abc,
+			2,
+			[]*sm2sig.PrivateKey{a, b},
+			0,
+		},
+		{
+			"a stranger under a's id after a",
+			with(signedBy(a, b), signature(stranger, id(a))),
+			abc,
+			2,
+			[]*sm2sig.PrivateKey{a, b},
+			0,
+		},
+		{
+			"no signature at all under a's id",
+			before(signedBy(b), dsse.Signature{KeyID: id(a)}),
+			abc,
+			1,
+			[]*sm2sig.PrivateKey{b},
+			0,
+		},
 	} {
 		signers, err := test.e.Verify(exampleType, test.keys, test.threshold)
 		if test.want == nil {
 			var few *dsse.ThresholdError
-			if !errors.As(err, &few) || few.Got != test.got || few.Want != test.threshold || len(few.Signers) != test.got || signers != nil {
-				t.Errorf("%s: Verify = %v, %v, want a ThresholdError with %d of %d", test.name, signers, err, test.got, test.threshold)
+			if !errors.As(err, &few) ||
+				few.Got != test.got ||
+				few.Want != test.threshold ||
+				len(few.Signers) != test.got ||
+				signers != nil {
+				t.Errorf("%s: Verify = %v, %v, want a ThresholdError with %d of %d",
+					test.name, signers, err, test.got, test.threshold)
 			}
 			continue
 		}
@@ -109,7 +163,8 @@ func TestVerifyRefusesContradictions(t *testing.T) {
 		signers, err := e.Verify(exampleType, c.keys, c.threshold)
 		var few *dsse.ThresholdError
 		if err == nil || signers != nil || errors.As(err, &few) || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: Verify = %v, %v, want an error with %q that is no ThresholdError", c.name, signers, err, c.want)
+			t.Errorf("%s: Verify = %v, %v, want an error with %q that is no ThresholdError",
+				c.name, signers, err, c.want)
 		}
 	}
 	for range dsse.MaxSignatures {

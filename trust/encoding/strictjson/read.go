@@ -94,7 +94,10 @@ func (s *scanner) readBytes(content []byte, v reflect.Value) error {
 	if bytes.ContainsAny(content, "\r\n") {
 		return s.errorf("line break inside base64")
 	}
-	b, err := base64.StdEncoding.Strict().AppendDecode(make([]byte, 0, base64.StdEncoding.DecodedLen(len(content))), content)
+	b, err := base64.StdEncoding.Strict().AppendDecode(
+		make([]byte, 0, base64.StdEncoding.DecodedLen(len(content))),
+		content,
+	)
 	if err != nil {
 		return s.errorf("is not canonical standard base64 with padding: %w", err)
 	}

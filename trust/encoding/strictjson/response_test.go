@@ -30,7 +30,8 @@ func TestUnmarshalResponse(t *testing.T) {
 		var got list
 		err := strictjson.UnmarshalResponse([]byte(text), &got)
 		if (err == nil) != ok || (ok && !reflect.DeepEqual(got, want)) {
-			t.Errorf("UnmarshalResponse(%s) = %+v, %v, want success = %v and no change by unknown members", text, got, err, ok)
+			t.Errorf("UnmarshalResponse(%s) = %+v, %v, want success = %v and no change by unknown members",
+				text, got, err, ok)
 		}
 	}
 }

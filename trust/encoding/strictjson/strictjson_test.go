@@ -58,15 +58,24 @@ type province struct {
 
 // minimal returns a list with all required fields, followed by more.
 func minimal(more string) string {
-	return `{"version":1,"name":"n","sequence":0,"current":false,"issued":"2026-11-22T08:00:00Z","data":"","provinces":[]` + more + `}`
+	return `{"version":1,"name":"n","sequence":0,"current":false,"issued":"2026-11-22T08:00:00Z","data":"","provinces":[]` +
+		more + `}`
 }
 
 func TestAccepts(t *testing.T) {
 	for _, c := range []struct{ name, text string }{
 		{"minimal", minimal(``)},
 		{"white space around and inside", " \t\r\n" + strings.Replace(minimal(``), ":", " : ", 1) + "\n"},
-		{"members in another order", `{"provinces":[{"name":"上海","code":"310000"}],"data":"AA==","issued":"2026-11-22T08:00:00Z","current":true,"sequence":9007199254740991,"name":"\u4e0a","version":1}`},
-		{"maps, lists, pointers", minimal(`,"peers":{"a":{"address":"x"},"b":{"address":"","note":"n"}},"codes":["310000","820000"],"contact":{"address":""},"matrix":[[],[1,2]],"nested":{"x":[{"address":"y"}]}`)},
+		{
+			"members in another order",
+			`{"provinces":[{"name":"上海","code":"310000"}],"data":"AA==","issued":"2026-11-22T08:00:00Z","current":true,"sequence":9007199254740991,"name":"\u4e0a","version":1}`,
+		},
+		{
+			"maps, lists, pointers",
+			minimal(
+				`,"peers":{"a":{"address":"x"},"b":{"address":"","note":"n"}},"codes":["310000","820000"],"contact":{"address":""},"matrix":[[],[1,2]],"nested":{"x":[{"address":"y"}]}`,
+			),
+		},
 		{"free values", minimal(`,"extra":{"a":[1,"x",true,{}]},"any":{"b":[0]}`)},
 		{"digest", minimal(`,"previous":"` + strings.Repeat("ab", 32) + `"`)},
 		{"untagged", minimal(`,"Untagged":"x"`)},
@@ -115,7 +124,11 @@ func TestRefuses(t *testing.T) {
 		{"missing", strings.Replace(minimal(``), `"sequence":0,`, ``, 1), "sequence: missing"},
 		{"missing list", strings.Replace(minimal(``), `,"provinces":[]`, ``, 1), "provinces: missing"},
 		{"missing of the embedded", strings.Replace(minimal(``), `"version":1,`, ``, 1), "version: missing"},
-		{"missing in a list", strings.Replace(minimal(``), `[]`, `[{"code":"310000","name":"a"},{"name":"b"}]`, 1), "provinces[1].code: missing"},
+		{
+			"missing in a list",
+			strings.Replace(minimal(``), `[]`, `[{"code":"310000","name":"a"},{"name":"b"}]`, 1),
+			"provinces[1].code: missing",
+		},
 		{"missing in a map", minimal(`,"peers":{"a":{"note":"x"}}`), "peers.a.address: missing"},
 		{"missing in a map of lists", minimal(`,"nested":{"a":[{"address":"x"},{}]}`), "nested.a[1].address: missing"},
 		{"missing behind a pointer", minimal(`,"contact":{}`), "contact.address: missing"},
@@ -153,7 +166,11 @@ func TestRefuses(t *testing.T) {
 		{"boolean for a list", strings.Replace(minimal(``), `[]`, `true`, 1), "provinces: is a boolean, want a list"},
 		{"object for a text", strings.Replace(minimal(``), `"2026-11-22T08:00:00Z"`, `{}`, 1), "issued: is an object"},
 		{"number for a text", strings.Replace(minimal(``), `"2026-11-22T08:00:00Z"`, `1`, 1), "issued: "},
-		{"text that its type refuses", strings.Replace(minimal(``), `08:00:00Z`, `08:00:00+00:00`, 1), "issued: reading a time"},
+		{
+			"text that its type refuses",
+			strings.Replace(minimal(``), `08:00:00Z`, `08:00:00+00:00`, 1),
+			"issued: reading a time",
+		},
 		{"array of another length", minimal(`,"matrix":[[]]`), "matrix"},
 		// Bytes.
 		{"base64 without padding", bytesOf(`AA`), "data: is not canonical"},
@@ -161,7 +178,11 @@ func TestRefuses(t *testing.T) {
 		{"base64 of URLs", bytesOf(`__8=`), "data: is not canonical"},
 		{"base64 with a line break", bytesOf(`AA\n==`), "data: line break"},
 		{"base64 with a space", bytesOf(`A A=`), "data: is not canonical"},
-		{"list of numbers for bytes", strings.Replace(minimal(``), `"data":""`, `"data":[0]`, 1), "data: is a list, want a base64 string"},
+		{
+			"list of numbers for bytes",
+			strings.Replace(minimal(``), `"data":""`, `"data":[0]`, 1),
+			"data: is a list, want a base64 string",
+		},
 		// Text and depth.
 		{"bad UTF-8", strings.Replace(minimal(``), `"n"`, "\"\xff\"", 1), "UTF-8"},
 		{"half a surrogate pair", strings.Replace(minimal(``), `"n"`, `"\ud800"`, 1), "surrogate"},
@@ -170,7 +191,11 @@ func TestRefuses(t *testing.T) {
 		{"33 levels", minimal(`,"any":` + strings.Repeat("[", 32) + strings.Repeat("]", 32)), "more than 32 levels"},
 		{"33 levels of a type", deep(33), "more than 32 levels"},
 		{"a million brackets", strings.Repeat("[", 1_000_000), "want an object"},
-		{"a million brackets in a free value", minimal(`,"any":` + strings.Repeat("[", 1_000_000)), "more than 32 levels"},
+		{
+			"a million brackets in a free value",
+			minimal(`,"any":` + strings.Repeat("[", 1_000_000)),
+			"more than 32 levels",
+		},
 	} {
 		before := list{Name: "before", hidden: 7}
 		l := before
@@ -202,7 +227,12 @@ func deep(levels int) string {
 }
 
 func TestUnmarshalReplaces(t *testing.T) {
-	l := list{Untagged: "old", Peers: map[string]peer{"old": {}}, Provinces: []province{{Name: "old"}}, Contact: &peer{Note: "old"}}
+	l := list{
+		Untagged:  "old",
+		Peers:     map[string]peer{"old": {}},
+		Provinces: []province{{Name: "old"}},
+		Contact:   &peer{Note: "old"},
+	}
 	if err := strictjson.Unmarshal([]byte(minimal(`,"contact":{"address":"new"}`)), &l); err != nil {
 		t.Fatal(err)
 	}
@@ -231,8 +261,15 @@ func TestUnmarshalTarget(t *testing.T) {
 // TestErrorsAreShort feeds names that would fill a log.
 func TestErrorsAreShort(t *testing.T) {
 	long := strings.Repeat("x", 100_000)
-	text := minimal(`,"any":` + strings.Repeat(`{"`+strings.Repeat("y", 60)+`":`, 20) + `{"` + long + `":null}` + strings.Repeat(`}`, 20))
-	for _, text := range []string{text, minimal(`,"` + long + `":1`), minimal(`,"any":{"` + long + `":1,"` + long + `":1}`)} {
+	text := minimal(
+		`,"any":` + strings.Repeat(`{"`+strings.Repeat("y", 60)+`":`, 20) + `{"` + long + `":null}` +
+			strings.Repeat(`}`, 20),
+	)
+	for _, text := range []string{
+		text,
+		minimal(`,"` + long + `":1`),
+		minimal(`,"any":{"` + long + `":1,"` + long + `":1}`),
+	} {
 		err := strictjson.Unmarshal([]byte(text), new(list))
 		if err == nil || len(err.Error()) > 500 {
 			t.Errorf("Unmarshal with a long name: error of %d bytes, want 1 to 500", len(err.Error()))
@@ -306,8 +343,15 @@ func TestRoundTrip(t *testing.T) {
 
 func FuzzUnmarshal(f *testing.F) {
 	for _, text := range []string{
-		minimal(``), minimal(`,"peers":{"a":{"address":"x"}},"any":[{"a":1}]`), `null`, `{"version":1e5}`, deep(4), bytesOf(`AB==`),
-		minimal(`,"matrix":[[1],[2]],"extra":[]`), number(`9007199254740992`), minimal(`,"\u006eame":"m"`),
+		minimal(``),
+		minimal(`,"peers":{"a":{"address":"x"}},"any":[{"a":1}]`),
+		`null`,
+		`{"version":1e5}`,
+		deep(4),
+		bytesOf(`AB==`),
+		minimal(`,"matrix":[[1],[2]],"extra":[]`),
+		number(`9007199254740992`),
+		minimal(`,"\u006eame":"m"`),
 	} {
 		f.Add([]byte(text))
 	}
@@ -336,7 +380,12 @@ func FuzzUnmarshal(f *testing.F) {
 }
 
 func BenchmarkUnmarshal(b *testing.B) {
-	text := []byte(strings.Replace(minimal(``), `[]`, `[`+strings.Repeat(`{"code":"310000","name":"上海"},`, 999)+`{"code":"310000","name":"上海"}]`, 1))
+	text := []byte(strings.Replace(
+		minimal(``),
+		`[]`,
+		`[`+strings.Repeat(`{"code":"310000","name":"上海"},`, 999)+`{"code":"310000","name":"上海"}]`,
+		1,
+	))
 	b.SetBytes(int64(len(text)))
 	for b.Loop() {
 		if err := strictjson.Unmarshal(text, new(list)); err != nil {

@@ -50,7 +50,9 @@ func samples() map[string][]byte {
 		manifest().Name(): manifest().Marshal(),
 		delta.DocumentName(sm3.Sum([]byte("text"))): delta.MarshalDocument([]byte("text")),
 		delta.SubtreeName("310000", node):           inner.Marshal(),
-		delta.SubtreeName("820000", node):           (&delta.Subtree{Roots: delta.Digests{inner.Root(node, 1, 0), inner.Root(node, 1, 1)}}).Marshal(),
+		delta.SubtreeName("820000", node): (&delta.Subtree{
+			Roots: delta.Digests{inner.Root(node, 1, 0), inner.Root(node, 1, 1)},
+		}).Marshal(),
 	}
 }
 
@@ -96,9 +98,11 @@ func TestRejectedManifests(t *testing.T) {
 		"a province twice":       func(m *delta.Manifest) { m.Provinces[1].Code = "310000" },
 		"a path as province":     func(m *delta.Manifest) { m.Provinces[0].Code = "../x" },
 		"a tiny leaf":            func(m *delta.Manifest) { m.Provinces[0].Leaves[0] = nil },
-		"too many leaves":        func(m *delta.Manifest) { m.Provinces[0].Leaves[0] = make([]byte, delta.MaxInlineBytes+1) },
-		"two proofs":             func(m *delta.Manifest) { m.Provinces[0].Proof = make(delta.Digests, 2) },
-		"a huge head":            func(m *delta.Manifest) { m.Provinces[0].Head = make([]byte, 1<<20) },
+		"too many leaves": func(m *delta.Manifest) {
+			m.Provinces[0].Leaves[0] = make([]byte, delta.MaxInlineBytes+1)
+		},
+		"two proofs":  func(m *delta.Manifest) { m.Provinces[0].Proof = make(delta.Digests, 2) },
+		"a huge head": func(m *delta.Manifest) { m.Provinces[0].Head = make([]byte, 1<<20) },
 	} {
 		m := manifest()
 		change(m)
@@ -118,8 +122,19 @@ func TestRejectedNames(t *testing.T) {
 	s := series.String()
 	d := trust.Digest{0xab}.String()
 	for _, name := range []string{
-		"", "../latest", "latest.", s + "-07.base", s + "-+7.base", s + "--7.delta", s + "00-7.base", strings.ToUpper(s) + "-7.base",
-		s + "-9007199254740992.base", strings.ToUpper(d) + ".doc", d + ".doc/", "31-0-0-" + d + ".log", "310000-53-0-" + d + ".log",
+		"",
+		"../latest",
+		"latest.",
+		s + "-07.base",
+		s + "-+7.base",
+		s + "--7.delta",
+		s + "00-7.base",
+		strings.ToUpper(s) + "-7.base",
+		s + "-9007199254740992.base",
+		strings.ToUpper(d) + ".doc",
+		d + ".doc/",
+		"31-0-0-" + d + ".log",
+		"310000-53-0-" + d + ".log",
 		"310000-52-2-" + d + ".log",
 	} {
 		if _, err := delta.ParseName(name); err == nil {
@@ -147,7 +162,11 @@ func TestAnEntryMustFitItsHead(t *testing.T) {
 	for _, leaf := range three {
 		p.Tree.Append(leaf)
 	}
-	good := delta.Province{Code: p.Code, Head: p.NextHead(w.Now(), nil).Compact(), Edge: delta.Digests{left, statuslog.LeafHash(three[2])}}
+	good := delta.Province{
+		Code: p.Code,
+		Head: p.NextHead(w.Now(), nil).Compact(),
+		Edge: delta.Digests{left, statuslog.LeafHash(three[2])},
+	}
 	if _, edge, err := good.Open(); err != nil || edge[1] != (statuslog.Node{Index: 2, Hash: good.Edge[1]}) {
 		t.Fatalf("Open() = %v, %v; want leaf 2 as the second subtree", edge, err)
 	}
@@ -172,7 +191,12 @@ var truncated = []statuslog.Entry{{
 	Recorded:  9,
 	Number:    2,
 	Void:      true,
-	Event:     statuslog.Event{Kind: statuslog.KindCredential, Subject: trust.Subject{1}, Status: statuslog.StatusRevoked, Effective: 8},
+	Event: statuslog.Event{
+		Kind:      statuslog.KindCredential,
+		Subject:   trust.Subject{1},
+		Status:    statuslog.StatusRevoked,
+		Effective: 8,
+	},
 }}
 
 func TestTruncatedEventsRoundTrip(t *testing.T) {

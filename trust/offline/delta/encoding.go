@@ -17,7 +17,9 @@ import (
 const MaxElements = 1 << 12
 
 var (
-	encoding = must(cbor.EncOptions{IndefLength: cbor.IndefLengthForbidden, NilContainers: cbor.NilContainerAsEmpty}.EncMode())
+	encoding = must(
+		cbor.EncOptions{IndefLength: cbor.IndefLengthForbidden, NilContainers: cbor.NilContainerAsEmpty}.EncMode(),
+	)
 	decoding = must(cbor.DecOptions{
 		IndefLength:      cbor.IndefLengthForbidden,
 		TagsMd:           cbor.TagsForbidden,

@@ -51,7 +51,8 @@ func ReadPointer(raw []byte) (*Pointer, error) {
 		return nil, err
 	}
 	if f.Base > statuslog.MaxNumber {
-		return nil, trust.Refuse(trust.Malformed, "pointer to base %d, want at most %d", f.Base, uint64(statuslog.MaxNumber))
+		return nil, trust.Refuse(trust.Malformed, "pointer to base %d, want at most %d",
+			f.Base, uint64(statuslog.MaxNumber))
 	}
 	return &Pointer{f.Series, f.Base, f.Written}, nil
 }
@@ -133,9 +134,11 @@ func (m *Manifest) check() error {
 		return trust.Refuse(trust.Malformed, "number %d with %d provinces", m.Number, len(m.Provinces))
 	case n == nil && m.Base:
 		return trust.Refuse(trust.Malformed, "a base without national lists")
-	case n != nil && (n.First == 0 || n.First > statuslog.MaxNumber || len(n.Lists) == 0 || len(n.Lists) > MaxNational ||
-		len(n.Payloads) != len(n.Lists) || len(n.Rivals) > MaxRivals):
-		return trust.Refuse(trust.Malformed, "%d national lists from %d with %d payloads and %d rivals", len(n.Lists), n.First, len(n.Payloads), len(n.Rivals))
+	case n != nil &&
+		(n.First == 0 || n.First > statuslog.MaxNumber || len(n.Lists) == 0 || len(n.Lists) > MaxNational ||
+			len(n.Payloads) != len(n.Lists) || len(n.Rivals) > MaxRivals):
+		return trust.Refuse(trust.Malformed, "%d national lists from %d with %d payloads and %d rivals",
+			len(n.Lists), n.First, len(n.Payloads), len(n.Rivals))
 	}
 	inline := 0
 	for i := range m.Provinces {
@@ -161,7 +164,10 @@ func (p *Province) check(base bool) error {
 	switch {
 	case base && (p.From > 0 || len(p.Leaves) > 0):
 		return trust.Refuse(trust.Malformed, "a base with new leaves of %s", p.Code)
-	case len(p.Head) > head.MaxBytes || len(p.Edge) > statuslog.MaxPath || len(p.Proof) > 1 || len(p.Truncated) > MaxTruncatedDocuments:
+	case len(p.Head) > head.MaxBytes ||
+		len(p.Edge) > statuslog.MaxPath ||
+		len(p.Proof) > 1 ||
+		len(p.Truncated) > MaxTruncatedDocuments:
 		return trust.Refuse(trust.TooLarge, "a field of %s exceeds its limit", p.Code)
 	}
 	return nil
@@ -180,7 +186,10 @@ func (p *Province) Open() (h *head.Document, edge []statuslog.Node, err error) {
 	}
 	size := h.Log.Size
 	edge = EdgeOf(size)
-	if h.Province != p.Code || len(edge) != len(p.Edge) || p.From > size || (len(p.Leaves) > 0 && p.From+uint64(len(p.Leaves)) != size) {
+	if h.Province != p.Code ||
+		len(edge) != len(p.Edge) ||
+		p.From > size ||
+		(len(p.Leaves) > 0 && p.From+uint64(len(p.Leaves)) != size) {
 		return nil, nil, trust.Refuse(trust.Malformed, "the entry of %s does not fit its head", p.Code)
 	}
 	root := statuslog.EmptyRoot()
@@ -192,7 +201,8 @@ func (p *Province) Open() (h *head.Document, edge []statuslog.Node, err error) {
 		root = hash
 	}
 	if root != h.Log.Root {
-		return nil, nil, trust.Refuse(trust.RootMismatch, "the subtrees of %s give root %s, its head pins %s", p.Code, root.Short(), h.Log.Root.Short())
+		return nil, nil, trust.Refuse(trust.RootMismatch, "the subtrees of %s give root %s, its head pins %s",
+			p.Code, root.Short(), h.Log.Root.Short())
 	}
 	return h, edge, nil
 }

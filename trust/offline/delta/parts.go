@@ -69,7 +69,8 @@ func ReadSubtree(n statuslog.Node, raw []byte) (*Subtree, error) {
 	switch roots := uint64(len(s.Roots)); {
 	case roots == 0 && uint64(len(s.Leaves)) == 1<<n.Level:
 	case len(s.Leaves) > 0 || roots < 2 || roots > 1<<min(Stride, n.Level) || bits.OnesCount64(roots) != 1:
-		return nil, trust.Refuse(trust.Malformed, "a subtree of level %d with %d leaves and %d roots", n.Level, len(s.Leaves), roots)
+		return nil, trust.Refuse(trust.Malformed, "a subtree of level %d with %d leaves and %d roots",
+			n.Level, len(s.Leaves), roots)
 	}
 	if s.Root(n, n.Level, n.Index) != n.Hash {
 		return nil, trust.Refuse(trust.DigestMismatch, "the file has another subtree")
@@ -153,7 +154,8 @@ func ReadTruncated(document []byte) (events []statuslog.Entry, err error) {
 	}
 	for _, c := range all {
 		if len(c.Authority) > statuslog.MaxAuthorityBytes {
-			return nil, trust.Refuse(trust.Malformed, "a truncated event whose authority has %d bytes", len(c.Authority))
+			return nil, trust.Refuse(trust.Malformed, "a truncated event whose authority has %d bytes",
+				len(c.Authority))
 		}
 		events = append(events, statuslog.Entry{
 			Ref:       statuslog.EventRef{Position: c.Position, Index: c.Index},
@@ -161,7 +163,14 @@ func ReadTruncated(document []byte) (events []statuslog.Entry, err error) {
 			Recorded:  c.Recorded,
 			Number:    c.Number,
 			Void:      true,
-			Event:     statuslog.Event{Kind: c.Kind, Subject: c.Subject, Status: c.Status, Effective: c.Effective, Expires: c.Expires, Licence: c.Licence},
+			Event: statuslog.Event{
+				Kind:      c.Kind,
+				Subject:   c.Subject,
+				Status:    c.Status,
+				Effective: c.Effective,
+				Expires:   c.Expires,
+				Licence:   c.Licence,
+			},
 		})
 	}
 	return events, nil

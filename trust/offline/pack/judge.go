@@ -23,9 +23,12 @@ type Doubt string
 
 // The doubts.
 const (
-	ClockWrong   Doubt = "wrong"    // it differed from the signer's when the pack arrived
-	ClockSetBack Doubt = "set-back" // it has shown a later time before
-	ClockBeyond  Doubt = "beyond"   // it is past the pack's grace period: the pack is too old, or the clock jumped ahead
+	// it differed from the signer's when the pack arrived
+	ClockWrong Doubt = "wrong"
+	// it has shown a later time before
+	ClockSetBack Doubt = "set-back"
+	// it is past the pack's grace period: the pack is too old, or the clock jumped ahead
+	ClockBeyond Doubt = "beyond"
 )
 
 // doubt returns "" if the clock is plausible.
@@ -70,7 +73,13 @@ func (v *Verified) Judge(r verdict.Request, c Clock) (*verdict.Verdict, error) {
 }
 
 func (v *Verified) judge(r verdict.Request, c Clock) *verdict.Verdict {
-	in := verdict.Input{Request: r, Now: c.Now, ClockInDoubt: v.doubt(c) != "", Offline: true, Budget: budget.New(verdict.MaxWork, nil)}
+	in := verdict.Input{
+		Request:      r,
+		Now:          c.Now,
+		ClockInDoubt: v.doubt(c) != "",
+		Offline:      true,
+		Budget:       budget.New(verdict.MaxWork, nil),
+	}
 	if in.ClockInDoubt && in.ValidAt.IsZero() {
 		in.ValidAt = v.manifest.Issued
 	}
@@ -104,13 +113,17 @@ type Summary struct {
 
 // A ProvinceSummary describes one province of a pack.
 type ProvinceSummary struct {
-	Province    trust.Province `json:"province"`
-	NameZH      string         `json:"nameZh"`
-	NameEN      string         `json:"nameEn"`
-	Issued      trust.Time     `json:"issued"`      // of the head
-	Freshness   string         `json:"freshness"`   // fresh, stale, or expired if the data cannot make a credential valid
-	Authorities int            `json:"authorities"` // number chosen; 0 means all
-	Subjects    uint64         `json:"subjects"`    // in all sets
+	Province trust.Province `json:"province"`
+	NameZH   string         `json:"nameZh"`
+	NameEN   string         `json:"nameEn"`
+	// of the head
+	Issued trust.Time `json:"issued"`
+	// fresh, stale, or expired if the data cannot make a credential valid
+	Freshness string `json:"freshness"`
+	// number chosen; 0 means all
+	Authorities int `json:"authorities"`
+	// in all sets
+	Subjects uint64 `json:"subjects"`
 }
 
 // Summary describes the pack at the given time. With a clock in doubt, all data counts as expired.

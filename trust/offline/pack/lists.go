@@ -82,7 +82,13 @@ type index struct {
 // indexName covers all that an index depends on. A node cannot plant an index: the only part with this digest is the input of this hash.
 func indexName(part Ref, entry *national.Province, n *national.Document) trust.Digest {
 	grounds := list.InputDigest(entry, n.Roots)
-	return sm3.Sum([]byte("index"), []byte{list.FindingsVersion}, part.Digest[:], grounds[:], binary.BigEndian.AppendUint64(nil, entry.Epoch))
+	return sm3.Sum(
+		[]byte("index"),
+		[]byte{list.FindingsVersion},
+		part.Digest[:],
+		grounds[:],
+		binary.BigEndian.AppendUint64(nil, entry.Epoch),
+	)
 }
 
 // indexOf returns the index of a list part. If the store has none, or a damaged one, it verifies the list and stores a new one.
@@ -114,7 +120,9 @@ func (v *Verified) indexOf(part Ref, entry *national.Province) (*index, error) {
 func readIndex(stored []byte) *index {
 	x := new(index)
 	end := len(stored) - crc32.Size
-	if end < 0 || binary.BigEndian.Uint32(stored[end:]) != crc32.ChecksumIEEE(stored[:end]) || decode(stored[:end], x) != nil {
+	if end < 0 ||
+		binary.BigEndian.Uint32(stored[end:]) != crc32.ChecksumIEEE(stored[:end]) ||
+		decode(stored[:end], x) != nil {
 		return nil
 	}
 	return x

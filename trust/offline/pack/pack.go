@@ -81,8 +81,12 @@ func (m *Manifest) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if base64.StdEncoding.EncodedLen(len(payload)) > MaxManifest-framing || slices.ContainsFunc(m.Parts(), func(r Ref) bool { return r.Size > MaxPart }) {
-		return nil, trust.Refuse(trust.TooLarge, "offline pack: its manifest or a part is too large; choose fewer provinces or authorities")
+	if base64.StdEncoding.EncodedLen(len(payload)) > MaxManifest-framing ||
+		slices.ContainsFunc(m.Parts(), func(r Ref) bool { return r.Size > MaxPart }) {
+		return nil, trust.Refuse(
+			trust.TooLarge,
+			"offline pack: its manifest or a part is too large; choose fewer provinces or authorities",
+		)
 	}
 	return format.Sign(payload, key)
 }

@@ -40,7 +40,12 @@ type fixture struct {
 func newFixture() *fixture {
 	w := trusttest.NewWorld(trusttest.Config{Time: now})
 	p := w.Admit("310000")
-	f := &fixture{parts: pack.Parts{}, world: w, province: p, police: p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}})}
+	f := &fixture{
+		parts:    pack.Parts{},
+		world:    w,
+		province: p,
+		police:   p.AddAuthority(trusttest.Grant{ID: "police", Types: []string{"licence"}}),
+	}
 	w.NextNational(nil)
 	f.Manifest = packtest.Manifest(w, f.parts, p)
 	f.part = &f.Provinces[0]
@@ -105,7 +110,9 @@ func TestUndecided(t *testing.T) {
 		verdict.StaleHead:             func(f *fixture) { f.Issued += hour },
 		verdict.CRLPastGrace: func(f *fixture) {
 			subject := statuslog.CRLSubject(f.world.Root.Certificate, nil)
-			f.addLayer(pack.Layer{CRLs: []pack.CRL{{Subject: subject, ThisUpdate: now - year, NextUpdate: now - year/2}}})
+			f.addLayer(pack.Layer{
+				CRLs: []pack.CRL{{Subject: subject, ThisUpdate: now - year, NextUpdate: now - year/2}},
+			})
 		},
 	} {
 		f := newFixture()
@@ -148,7 +155,12 @@ func TestClocks(t *testing.T) {
 		{"a year behind, a year later", pack.Clock{Now: now, Received: now - year}, pack.ClockWrong, "expired"},
 		{"jumps a year ahead", pack.Clock{Now: now + year, Received: now}, pack.ClockBeyond, "expired"},
 		{"jumps a year back", pack.Clock{Now: now - year, Received: now}, pack.ClockSetBack, "expired"},
-		{"set back to the download", pack.Clock{Now: now, Received: now, Latest: now + hour}, pack.ClockSetBack, "expired"},
+		{
+			"set back to the download",
+			pack.Clock{Now: now, Received: now, Latest: now + hour},
+			pack.ClockSetBack,
+			"expired",
+		},
 	} {
 		if s := p.Summary(c.clock); s.Doubt != c.doubt || s.Provinces[0].Freshness != c.freshness {
 			t.Errorf("%s: Summary() = %+v, want doubt %q and %s", c.name, s, c.doubt, c.freshness)
@@ -272,7 +284,15 @@ func FuzzVerify(f *testing.F) {
 }
 
 func TestRecognizesCodes(t *testing.T) {
-	app := pattern.Pattern{ID: "app", Name: "随申码", Start: "https://a.example/", MinLength: 24, MaxLength: 24, Alphabet: pattern.Hex, Kind: pattern.Live}
+	app := pattern.Pattern{
+		ID:        "app",
+		Name:      "随申码",
+		Start:     "https://a.example/",
+		MinLength: 24,
+		MaxLength: 24,
+		Alphabet:  pattern.Hex,
+		Kind:      pattern.Live,
+	}
 	f := newFixture()
 	f.addNational(f.world.NextNational(func(l *national.List) {
 		l.Provinces[0].CodeStarts = []pattern.Grant{{Start: app.Start, Kind: app.Kind}}
@@ -306,7 +326,8 @@ func TestTheCatalogueHoldsOffline(t *testing.T) {
 		claims.Face = []credential.Claim{{Name: "等级", Value: "甲"}}
 		v := judge(f.verified(), f.police.Encode(claims), rightClock)
 		if c := v.Credential; v.Result != verdict.Valid || c.TypeName != "示例证" || len(c.Counter) != len(opened) {
-			t.Errorf("opened %q: %s %v, named %q, counter %v, want valid, the name, and the field only if opened", opened, v.Result, v.Reasons, c.TypeName, c.Counter)
+			t.Errorf("opened %q: %s %v, named %q, counter %v, want valid, the name, and the field only if opened",
+				opened, v.Result, v.Reasons, c.TypeName, c.Counter)
 		}
 	}
 }

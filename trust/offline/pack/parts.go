@@ -56,7 +56,11 @@ func load[T any](store Store, ref Ref, parse func([]byte) (T, error)) (content T
 	case RefOf(raw).Digest != ref.Digest:
 		err = trust.Refuse(trust.DigestMismatch, "offline pack: a part is not the one that the manifest pins")
 	case len(raw) > MaxPart || uint64(len(raw)) != ref.Size:
-		return content, trust.Refuse(trust.DigestMismatch, "offline pack: a part has %d bytes, but the manifest pins %d", len(raw), ref.Size)
+		return content, trust.Refuse(
+			trust.DigestMismatch,
+			"offline pack: a part has %d bytes, but the manifest pins %d",
+			len(raw), ref.Size,
+		)
 	default:
 		return parse(raw)
 	}
@@ -103,7 +107,10 @@ func Receive(raw []byte) (signed []byte, pinned []Ref, arrived Parts, _ error) {
 		all.Add(part)
 	}
 	if arrived = all.only(namesOf(pinned)); len(arrived) != len(a.Parts) {
-		return nil, nil, nil, trust.Refuse(trust.DigestMismatch, "offline pack: a part is not the one that the manifest pins")
+		return nil, nil, nil, trust.Refuse(
+			trust.DigestMismatch,
+			"offline pack: a part is not the one that the manifest pins",
+		)
 	}
 	return a.Manifest, pinned, arrived, nil
 }

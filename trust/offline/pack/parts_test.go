@@ -50,9 +50,14 @@ func TestOnlyNeededPartsAreRead(t *testing.T) {
 	v.Summary(rightClock)
 	expect := func(after string, want ...bool) {
 		t.Helper()
-		got := []bool{store.read[f.part.List.Digest], store.read[f.part.Layers[0].Digest], store.read[f.Provinces[1].List.Digest]}
+		got := []bool{
+			store.read[f.part.List.Digest],
+			store.read[f.part.Layers[0].Digest],
+			store.read[f.Provinces[1].List.Digest],
+		}
 		if !slices.Equal(got, want) {
-			t.Errorf("after %s, it has read the first list, its sets and the second list: %v, want %v", after, got, want)
+			t.Errorf("after %s, it has read the first list, its sets and the second list: %v, want %v",
+				after, got, want)
 		}
 	}
 	expect("opening", false, false, false)
@@ -67,7 +72,10 @@ func TestBadPartsGiveNoVerdict(t *testing.T) {
 	elsewhere := f.withSecondProvince()
 	for _, ref := range []pack.Ref{f.part.List, f.part.Layers[0]} {
 		good := f.parts[ref.Digest]
-		for want, bad := range map[trust.RefusalCode][]byte{trust.Incomplete: nil, trust.DigestMismatch: good[:len(good)-1]} {
+		for want, bad := range map[trust.RefusalCode][]byte{
+			trust.Incomplete:     nil,
+			trust.DigestMismatch: good[:len(good)-1],
+		} {
 			f.verified()
 			v := trusttest.Must(pack.Reopen(f.signed(), packtest.Store(f.parts)))
 			f.parts[ref.Digest] = bad
@@ -83,7 +91,8 @@ func TestBadPartsGiveNoVerdict(t *testing.T) {
 			}
 			f.parts[ref.Digest] = good
 			if got := judge(v, f.revoked, rightClock); !got.Has(verdict.StatusMayHaveChanged) {
-				t.Errorf("with the part restored: %s %v, want %s", got.Result, got.Reasons, verdict.StatusMayHaveChanged)
+				t.Errorf("with the part restored: %s %v, want %s",
+					got.Result, got.Reasons, verdict.StatusMayHaveChanged)
 			}
 		}
 	}
@@ -125,7 +134,9 @@ func TestIndexFollowsTheNationalList(t *testing.T) {
 	f := newFixture()
 	f.verified()
 	stranger := trusttest.NewWorld(trusttest.Config{Time: now})
-	f.addNational(f.world.NextNational(func(l *national.List) { l.Roots = [][]byte{stranger.Root.Certificate.Raw} }).Raw)
+	f.addNational(
+		f.world.NextNational(func(l *national.List) { l.Roots = [][]byte{stranger.Root.Certificate.Raw} }).Raw,
+	)
 	if v := judge(f.verified(), f.good, rightClock); v.Result == verdict.Valid {
 		t.Error("a credential stays valid after its root has left the national list")
 	}
@@ -160,9 +171,13 @@ func TestDownload(t *testing.T) {
 	requests = 0
 	_, second, err := packtest.Download(first, oneAtATime)
 	if err != nil || requests != 1 || second[dropped] != nil || first[dropped] == nil {
-		t.Errorf("an update: %v after %d requests, want nil after 1, and the unused part only in the old pack", err, requests)
+		t.Errorf("an update: %v after %d requests, want nil after 1, and the unused part only in the old pack",
+			err, requests)
 	}
-	for want, parts := range map[trust.RefusalCode][][]byte{trust.Incomplete: nil, trust.DigestMismatch: {[]byte("not pinned")}} {
+	for want, parts := range map[trust.RefusalCode][][]byte{
+		trust.Incomplete:     nil,
+		trust.DigestMismatch: {[]byte("not pinned")},
+	} {
 		if _, err := packtest.Open(trusttest.Must(pack.Answer(f.signed(), parts))); codeOf(err) != want {
 			t.Errorf("Download() = %v, want %s", err, want)
 		}

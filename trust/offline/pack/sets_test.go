@@ -34,7 +34,13 @@ func TestLayersHoldTheLastState(t *testing.T) {
 		a := random.IntN(2)
 		n := random.IntN(subjects)
 		member[a][n] = !member[a][n]
-		h.Record(authorities[a], statuslog.KindCredential, subjectOf(uint64(n)), member[a][n], now+trust.Time(i+random.IntN(3000)))
+		h.Record(
+			authorities[a],
+			statuslog.KindCredential,
+			subjectOf(uint64(n)),
+			member[a][n],
+			now+trust.Time(i+random.IntN(3000)),
+		)
 	}
 	parts := partsOf(&h)
 	if len(parts) != 3 {

@@ -39,7 +39,10 @@ func readLayer(raw []byte) (layer, error) {
 		added, goodAdded := readPrefixes(s.Added)
 		removed, goodRemoved := readPrefixes(s.Removed)
 		if !goodAdded || !goodRemoved {
-			return layer{}, trust.Refuse(trust.Malformed, "offline pack: the changes of a set are cut short or out of order")
+			return layer{}, trust.Refuse(
+				trust.Malformed,
+				"offline pack: the changes of a set are cut short or out of order",
+			)
 		}
 		sets[key] = &set{coded, added, removed}
 	}
@@ -74,9 +77,17 @@ func mayContain(layers []layer, key setKey, subject trust.Subject) bool {
 type statuses struct{ *Verified }
 
 // Events returns events only for CRLs. It reports a hit in a set as verdict.ErrMaybeRevoked.
-func (s statuses) Events(code trust.Province, authority string, kind statuslog.Kind, subject trust.Subject) ([]statuslog.Entry, error) {
+func (s statuses) Events(
+	code trust.Province,
+	authority string,
+	kind statuslog.Kind,
+	subject trust.Subject,
+) ([]statuslog.Entry, error) {
 	p := s.held[code]
-	if p == nil || authority == "" || kind.OfFile() || (kind == statuslog.KindCredential && len(p.Authorities) > 0 && !slices.Contains(p.Authorities, authority)) {
+	if p == nil ||
+		authority == "" ||
+		kind.OfFile() ||
+		(kind == statuslog.KindCredential && len(p.Authorities) > 0 && !slices.Contains(p.Authorities, authority)) {
 		return nil, verdict.ErrNotKnownOffline
 	}
 	for len(p.layers) < len(p.Layers) {
@@ -100,7 +111,12 @@ func crlEvent(layers []layer, authority string, subject trust.Subject) []statusl
 	for _, l := range slices.Backward(layers) {
 		for _, crl := range l.crls {
 			if crl.Subject == subject {
-				event := statuslog.Event{Kind: statuslog.KindCRL, Subject: subject, Effective: crl.ThisUpdate, Expires: crl.NextUpdate}
+				event := statuslog.Event{
+					Kind:      statuslog.KindCRL,
+					Subject:   subject,
+					Effective: crl.ThisUpdate,
+					Expires:   crl.NextUpdate,
+				}
 				return []statuslog.Entry{{Authority: authority, Event: event}}
 			}
 		}

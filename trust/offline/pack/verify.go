@@ -109,7 +109,8 @@ func (v *Verified) addProvince(p *Province, entry *national.Province) error {
 		return err
 	}
 	if x.Summary.Digest != h.TrustList.Digest {
-		return trust.Refuse(trust.DigestMismatch, "trust list %s, but the head pins %s", x.Summary.Digest.Short(), h.TrustList.Digest.Short())
+		return trust.Refuse(trust.DigestMismatch, "trust list %s, but the head pins %s",
+			x.Summary.Digest.Short(), h.TrustList.Digest.Short())
 	}
 	v.held[p.Code] = &province{Province: p, head: h, index: x}
 	return nil
@@ -135,7 +136,12 @@ func (v *Verified) newView() *registry.View {
 			into.Equivocation = &registry.Evidence{Why: "stated by the signer of the offline pack"}
 		}
 	}
-	return registry.New(registry.View{National: n, Contested: v.manifest.Contested, Provinces: provinces, Newest: issued})
+	return registry.New(registry.View{
+		National:  n,
+		Contested: v.manifest.Contested,
+		Provinces: provinces,
+		Newest:    issued,
+	})
 }
 
 // CheckHead checks that a pack of the given time may carry h. A head that a node accepted earlier fails if its key or epoch has ended.
@@ -164,19 +170,22 @@ func (v *Verified) CheckFollows(prev *Verified) error {
 	now := &v.manifest
 	before := &prev.manifest
 	if now.Signer != before.Signer || !v.Continues(prev.national) {
-		return trust.Refuse(trust.NotPinned, "offline pack: want one from %s that continues national list %d", before.Signer, prev.national.Sequence)
+		return trust.Refuse(trust.NotPinned, "offline pack: want one from %s that continues national list %d",
+			before.Signer, prev.national.Sequence)
 	}
 	if now.Issued < before.Issued {
 		return trust.Refuse(trust.Rollback, "offline pack of %s after one of %s", now.Issued, before.Issued)
 	}
 	for code, p := range v.held {
-		if entry, _ := v.national.Province(code); prev.held[code] == nil || entry.InCompromisedEpoch() { // Verify accepts only the pinned head
+		// Verify accepts only the pinned head
+		if entry, _ := v.national.Province(code); prev.held[code] == nil || entry.InCompromisedEpoch() {
 			continue
 		}
 		h := p.head
 		old := prev.held[code].head
 		if h.Epoch == old.Epoch && h.Sequence < old.Sequence {
-			return trust.Refuse(trust.Rollback, "offline pack: head %d of %s after head %d", h.Sequence, code, old.Sequence)
+			return trust.Refuse(trust.Rollback, "offline pack: head %d of %s after head %d",
+				h.Sequence, code, old.Sequence)
 		}
 	}
 	return nil

@@ -59,7 +59,11 @@ func Collect(inForce *national.Document, envelopes [][]byte) []*Draft {
 	}
 	routine := map[bool]int{false: 1}
 	slices.SortFunc(drafts, func(a, b *Draft) int {
-		return cmp.Or(cmp.Compare(a.Sequence, b.Sequence), routine[a.Emergency()]-routine[b.Emergency()], Compare(b.Document, a.Document))
+		return cmp.Or(
+			cmp.Compare(a.Sequence, b.Sequence),
+			routine[a.Emergency()]-routine[b.Emergency()],
+			Compare(b.Document, a.Document),
+		)
 	})
 	return drafts
 }

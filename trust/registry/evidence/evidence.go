@@ -89,7 +89,8 @@ func (p *Proof) check() error {
 		return trust.Refuse(trust.Malformed, "a fork is required for kind %s and forbidden otherwise", Leaves)
 	}
 	if f := p.Fork; f != nil && (len(f.A.Path) > statuslog.MaxPath || len(f.B.Path) > statuslog.MaxPath) {
-		return trust.Refuse(trust.TooLarge, "a path of %d hashes, want at most %d", max(len(f.A.Path), len(f.B.Path)), statuslog.MaxPath)
+		return trust.Refuse(trust.TooLarge, "a path of %d hashes, want at most %d",
+			max(len(f.A.Path), len(f.B.Path)), statuslog.MaxPath)
 	}
 	return nil
 }
@@ -133,13 +134,19 @@ func Contradiction(a, b *head.Document, fork *statuslog.Fork) (why string, err e
 			a.Sequence, a.Epoch, b.Sequence, b.Epoch)
 	}
 	if a.Province != b.Province || a.Epoch != b.Epoch {
-		return "", trust.Refuse(trust.Malformed, "heads of epoch %d of %s and of epoch %d of %s prove nothing against each other",
-			a.Epoch, a.Province, b.Epoch, b.Province)
+		return "", trust.Refuse(
+			trust.Malformed,
+			"heads of epoch %d of %s and of epoch %d of %s prove nothing against each other",
+			a.Epoch, a.Province, b.Epoch, b.Province,
+		)
 	}
 	if err := fork.Check(a.Log, b.Log); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("heads %d and %d pin logs with different leaves at index %d", a.Sequence, b.Sequence, fork.Index), nil
+	return fmt.Sprintf(
+		"heads %d and %d pin logs with different leaves at index %d",
+		a.Sequence, b.Sequence, fork.Index,
+	), nil
 }
 
 func (p *Proof) checkLists(n *national.Document) (why string, err error) {
@@ -152,7 +159,8 @@ func (p *Proof) checkLists(n *national.Document) (why string, err error) {
 	a := lists[0]
 	b := lists[1]
 	if !a.Contradicts(b) && !b.Contradicts(a) {
-		return "", trust.Refuse(trust.Malformed, "national lists %d and %d do not contradict each other", a.Sequence, b.Sequence)
+		return "", trust.Refuse(trust.Malformed, "national lists %d and %d do not contradict each other",
+			a.Sequence, b.Sequence)
 	}
 	for _, d := range lists {
 		if err := d.CheckSignedAfter(n); err != nil {

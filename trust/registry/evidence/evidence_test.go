@@ -30,7 +30,11 @@ type world struct {
 }
 
 func newWorld() *world {
-	w := &world{coordinator: must(sm2sig.Generate(nil)), listKey: must(sm2sig.Generate(nil)), headKey: must(sm2sig.Generate(nil))}
+	w := &world{
+		coordinator: must(sm2sig.Generate(nil)),
+		listKey:     must(sm2sig.Generate(nil)),
+		headKey:     must(sm2sig.Generate(nil)),
+	}
 	w.list = &national.List{
 		Version:    1,
 		Sequence:   1,
@@ -40,7 +44,14 @@ func newWorld() *world {
 		Threshold:  1,
 		Policy:     national.DefaultPolicy(),
 		Keys:       []national.Key{must(national.NewKey(w.coordinator, national.RoleNational, ""))},
-		Roots:      [][]byte{must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "root", CA: true, NotBefore: start, NotAfter: start + 1000}, w.coordinator))},
+		Roots: [][]byte{
+			must(certs.SelfSigned(rand.Reader, certs.Template{
+				CommonName: "root",
+				CA:         true,
+				NotBefore:  start,
+				NotAfter:   start + 1000,
+			}, w.coordinator)),
+		},
 		Provinces: []national.Province{{
 			Code:          "310000",
 			NameZH:        "x",
@@ -113,7 +124,13 @@ func TestProofs(t *testing.T) {
 	proof := func(b []byte) evidence.Proof {
 		return evidence.Proof{Kind: evidence.Heads, Province: "310000", A: first, B: b}
 	}
-	fork := evidence.Proof{Kind: evidence.Leaves, Province: "310000", A: first, B: w.head(2, forked, nil, w.headKey), Fork: statuslogtest.Fork(t, a, forked)}
+	fork := evidence.Proof{
+		Kind:     evidence.Leaves,
+		Province: "310000",
+		A:        first,
+		B:        w.head(2, forked, nil, w.headKey),
+		Fork:     statuslogtest.Fork(t, a, forked),
+	}
 	rival := *w.list
 	rival.Operator = "y"
 	other := w.sign(&rival)
@@ -128,13 +145,29 @@ func TestProofs(t *testing.T) {
 		want  trust.RefusalCode
 	}{
 		{"same sequence, other payload", proof(w.head(1, a, func(h *head.Head) { h.Issued++ }, w.headKey)), ""},
-		{"higher sequence, lower list", proof(w.head(2, a, func(h *head.Head) { h.TrustList.Number = 1 }, w.headKey)), ""},
+		{
+			"higher sequence, lower list",
+			proof(w.head(2, a, func(h *head.Head) { h.TrustList.Number = 1 }, w.headKey)),
+			"",
+		},
 		{"higher sequence, smaller log", proof(w.head(2, a[:2], nil, w.headKey)), ""},
-		{"same list version, other digest", proof(w.head(2, a, func(h *head.Head) { h.TrustList.Digest = trust.Digest{2} }, w.headKey)), ""},
+		{
+			"same list version, other digest",
+			proof(w.head(2, a, func(h *head.Head) { h.TrustList.Digest = trust.Digest{2} }, w.headKey)),
+			"",
+		},
 		{"same size, other root", proof(w.head(2, leaves(3, 'b'), nil, w.headKey)), ""},
 		{"two leaves at one index", fork, ""},
-		{"two national lists, one of them known", evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: other.Raw}, ""},
-		{"two national lists after the known one", evidence.Proof{Kind: evidence.NationalLists, A: w.sign(&second).Raw, B: w.sign(&secondRival).Raw}, ""},
+		{
+			"two national lists, one of them known",
+			evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: other.Raw},
+			"",
+		},
+		{
+			"two national lists after the known one",
+			evidence.Proof{Kind: evidence.NationalLists, A: w.sign(&second).Raw, B: w.sign(&secondRival).Raw},
+			"",
+		},
 
 		{"no contradiction", proof(w.head(2, a, nil, w.headKey)), trust.Malformed},
 		{"same head", proof(first), trust.Malformed},
@@ -142,14 +175,48 @@ func TestProofs(t *testing.T) {
 		{"a stranger's head", proof(w.head(1, nil, nil, stranger)), trust.UnknownKey},
 		{"a list key's head", proof(w.head(1, nil, nil, w.listKey)), trust.UnknownKey},
 		{"no head", proof([]byte("{}")), trust.Malformed},
-		{"longer log without a fork", evidence.Proof{Kind: evidence.Heads, Province: "310000", A: first, B: fork.B}, trust.Malformed},
-		{"fork of another head", evidence.Proof{Kind: evidence.Leaves, Province: "310000", A: first, B: w.head(2, leaves(5, 'a'), nil, w.headKey), Fork: fork.Fork}, trust.RootMismatch},
-		{"unknown province", evidence.Proof{Kind: evidence.Heads, Province: "330000", A: first, B: first}, trust.UnknownProvince},
-		{"fork without leaves", evidence.Proof{Kind: evidence.Leaves, Province: "310000", A: first, B: fork.B}, trust.Malformed},
+		{
+			"longer log without a fork",
+			evidence.Proof{Kind: evidence.Heads, Province: "310000", A: first, B: fork.B},
+			trust.Malformed,
+		},
+		{
+			"fork of another head",
+			evidence.Proof{
+				Kind:     evidence.Leaves,
+				Province: "310000",
+				A:        first,
+				B:        w.head(2, leaves(5, 'a'), nil, w.headKey),
+				Fork:     fork.Fork,
+			},
+			trust.RootMismatch,
+		},
+		{
+			"unknown province",
+			evidence.Proof{Kind: evidence.Heads, Province: "330000", A: first, B: first},
+			trust.UnknownProvince,
+		},
+		{
+			"fork without leaves",
+			evidence.Proof{Kind: evidence.Leaves, Province: "310000", A: first, B: fork.B},
+			trust.Malformed,
+		},
 		{"unknown kind", evidence.Proof{Kind: "x", A: first, B: first}, trust.Malformed},
-		{"one national list twice", evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: w.doc.Raw}, trust.Malformed},
-		{"national lists that follow each other", evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: w.sign(&second).Raw}, trust.Malformed},
-		{"a national list by a stranger", evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: must(rival.Sign(stranger))}, trust.ThresholdMissed},
+		{
+			"one national list twice",
+			evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: w.doc.Raw},
+			trust.Malformed,
+		},
+		{
+			"national lists that follow each other",
+			evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: w.sign(&second).Raw},
+			trust.Malformed,
+		},
+		{
+			"a national list by a stranger",
+			evidence.Proof{Kind: evidence.NationalLists, A: w.doc.Raw, B: must(rival.Sign(stranger))},
+			trust.ThresholdMissed,
+		},
 	} {
 		why, err := test.proof.Check(w.doc)
 		if codeOf(err) != test.want || (why == "") != (err != nil) {
@@ -173,7 +240,14 @@ func TestProofs(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	w := newWorld()
 	f.Add([]byte(`{"formatVersion":1,"proofs":[]}`))
-	f.Add(must((&evidence.File{Version: 1, Proofs: []evidence.Proof{{Kind: evidence.Heads, Province: "310000", A: []byte{1}, B: []byte{2}}}}).Marshal()))
+	f.Add(
+		must(
+			(&evidence.File{
+				Version: 1,
+				Proofs:  []evidence.Proof{{Kind: evidence.Heads, Province: "310000", A: []byte{1}, B: []byte{2}}},
+			}).Marshal(),
+		),
+	)
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		file, err := evidence.Read(raw)
 		if err != nil {

@@ -33,7 +33,13 @@ func Read(raw []byte) (*Document, error) {
 		return nil, err
 	}
 	times, _ := h.readHeartbeats() // ReadPayload has checked them
-	return &Document{Head: *h, HeartbeatTimes: times, Digest: envelope.Digest(), Raw: bytes.Clone(raw), envelope: *envelope}, nil
+	return &Document{
+		Head:           *h,
+		HeartbeatTimes: times,
+		Digest:         envelope.Digest(),
+		Raw:            bytes.Clone(raw),
+		envelope:       *envelope,
+	}, nil
 }
 
 // ReadPayload is Read for a bare payload. A cluster agrees on the payload before it times it.

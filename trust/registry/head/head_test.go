@@ -96,8 +96,12 @@ func TestHeadsThatAreRefused(t *testing.T) {
 		{"sequence above 2^53-1", trust.Malformed, "sequence", func(h *head.Head) { h.Sequence = 1 << 53 }},
 		{"no issue time", trust.Malformed, "issued", func(h *head.Head) { h.Issued = 0 }},
 		{"no list", trust.Malformed, "trustList", func(h *head.Head) { h.TrustList = head.ListRef{} }},
-		{"list without a digest", trust.Malformed, "trustList", func(h *head.Head) { h.TrustList.Digest = trust.Digest{} }},
-		{"no national list", trust.Malformed, "nationalList", func(h *head.Head) { h.NationalList = head.NationalRef{} }},
+		{"list without a digest", trust.Malformed, "trustList", func(h *head.Head) {
+			h.TrustList.Digest = trust.Digest{}
+		}},
+		{"no national list", trust.Malformed, "nationalList", func(h *head.Head) {
+			h.NationalList = head.NationalRef{}
+		}},
 		{"no root", trust.Malformed, "log", func(h *head.Head) { h.Log.Root = trust.Digest{} }},
 		{"empty log with a root", trust.Contradiction, "log", func(h *head.Head) { h.Log.Size = 0 }},
 		{"log with the root of nothing", trust.Contradiction, "log", func(h *head.Head) { h.Log.Root = sm3.Sum() }},

@@ -54,7 +54,11 @@ func (h *Head) readHeartbeats() (all []HeartbeatTimes, err error) {
 		all = append(all, s)
 	}
 	if !ok || !bytes.Equal(EncodeHeartbeats(h.Issued, all), h.Heartbeats) {
-		return nil, trust.BadField("heartbeats", "want the times of at most %d authorities, after 1970 and in the shortest encoding", list.MaxHeartbeatIntervals)
+		return nil, trust.BadField(
+			"heartbeats",
+			"want the times of at most %d authorities, after 1970 and in the shortest encoding",
+			list.MaxHeartbeatIntervals,
+		)
 	}
 	return all, nil
 }

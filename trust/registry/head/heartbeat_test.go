@@ -12,19 +12,27 @@ import (
 
 func TestHeartbeatsRoundTrip(t *testing.T) {
 	h := first()
-	few := []head.HeartbeatTimes{{First: h.Issued - 86400, Latest: h.Issued - 20}, {}, {First: h.Issued, Latest: h.Issued}}
+	few := []head.HeartbeatTimes{
+		{First: h.Issued - 86400, Latest: h.Issued - 20},
+		{},
+		{First: h.Issued, Latest: h.Issued},
+	}
 	got := head.EncodeHeartbeats(h.Issued, few)
 	want := []byte{0x15, 0x80, 0xa3, 0x05, 0, 1, 0}
 	if !bytes.Equal(got, want) { // as on the format's page
 		t.Errorf("EncodeHeartbeats() = %x, want %x", got, want)
 	}
-	for _, times := range [][]head.HeartbeatTimes{few, slices.Repeat([]head.HeartbeatTimes{{First: 1, Latest: 1}}, list.MaxHeartbeatIntervals)} {
+	for _, times := range [][]head.HeartbeatTimes{
+		few,
+		slices.Repeat([]head.HeartbeatTimes{{First: 1, Latest: 1}}, list.MaxHeartbeatIntervals),
+	} {
 		h.Heartbeats = head.EncodeHeartbeats(h.Issued, times)
 		d := must(head.Read(must(h.Sign(keys()[0]))))
 		carried := d.Compact()
 		again := must(head.ReadCompact(carried))
 		if !slices.Equal(again.HeartbeatTimes, times) || len(carried) > 300+len(h.Heartbeats) {
-			t.Errorf("%d times in a compact head of %d bytes come back as %d", len(times), len(carried), len(again.HeartbeatTimes))
+			t.Errorf("%d times in a compact head of %d bytes come back as %d",
+				len(times), len(carried), len(again.HeartbeatTimes))
 		}
 	}
 }

@@ -29,7 +29,12 @@ const RisePerSecond = 10
 // Refusals: ForeignProvince, WrongEpoch, FromFuture, Rollback (a number or time below prev's, or a log below the epoch's start),
 // Equivocation (see Contradicts), FastForward, RootMismatch (wrong root at the epoch's start), WrongSuccession and DigestMismatch (the
 // heads of a withdrawn province end with lastHead; a compromised epoch has only its pinned head).
-func (d *Document) CheckFollows(prev *Document, entry *national.Province, now trust.Time, policy national.Policy) error {
+func (d *Document) CheckFollows(
+	prev *Document,
+	entry *national.Province,
+	now trust.Time,
+	policy national.Policy,
+) error {
 	probe.Note(probe.Succession, d.envelope.Payload)
 	switch {
 	case d.Province != entry.Code:
@@ -37,7 +42,8 @@ func (d *Document) CheckFollows(prev *Document, entry *national.Province, now tr
 	case d.Epoch != entry.Epoch:
 		return trust.Refuse(trust.WrongEpoch, "head of %s in epoch %d, want %d", d.Province, d.Epoch, entry.Epoch)
 	case d.Issued > now+trust.Time(policy.Skew):
-		return trust.Refuse(trust.FromFuture, "head %d of %s issued %s, more than %d s after %s", d.Sequence, d.Province, d.Issued, policy.Skew, now)
+		return trust.Refuse(trust.FromFuture, "head %d of %s issued %s, more than %d s after %s",
+			d.Sequence, d.Province, d.Issued, policy.Skew, now)
 	}
 	if err := d.checkLastHead(entry); err != nil {
 		return err
@@ -70,9 +76,11 @@ func (d *Document) checkAbove(prev *Document) error {
 	case d.Sequence < prev.Sequence:
 		return trust.Refuse(trust.Rollback, "head %d of %s, below %d", d.Sequence, d.Province, prev.Sequence)
 	case d.Issued < prev.Issued:
-		return trust.Refuse(trust.Rollback, "head %d of %s issued %s, before head %d (%s)", d.Sequence, d.Province, d.Issued, prev.Sequence, prev.Issued)
+		return trust.Refuse(trust.Rollback, "head %d of %s issued %s, before head %d (%s)",
+			d.Sequence, d.Province, d.Issued, prev.Sequence, prev.Issued)
 	case d.NationalList.Sequence < prev.NationalList.Sequence:
-		return trust.Refuse(trust.Rollback, "head %d of %s names national list %d, below %d", d.Sequence, d.Province, d.NationalList.Sequence, prev.NationalList.Sequence)
+		return trust.Refuse(trust.Rollback, "head %d of %s names national list %d, below %d",
+			d.Sequence, d.Province, d.NationalList.Sequence, prev.NationalList.Sequence)
 	}
 	return d.checkRise(prev.Sequence, prev.Issued)
 }
@@ -83,7 +91,8 @@ func (d *Document) checkAbove(prev *Document) error {
 func (d *Document) checkRise(previous uint64, since trust.Time) error {
 	seconds := uint64(max(0, d.Issued-since)) + 1
 	if rise := d.Sequence - previous; rise > RisePerSecond*seconds {
-		return trust.Refuse(trust.FastForward, "head %d of %s is %d above %d, want at most %d in %d s", d.Sequence, d.Province, rise, previous, RisePerSecond*seconds, seconds)
+		return trust.Refuse(trust.FastForward, "head %d of %s is %d above %d, want at most %d in %d s",
+			d.Sequence, d.Province, rise, previous, RisePerSecond*seconds, seconds)
 	}
 	return nil
 }
@@ -94,16 +103,22 @@ func (d *Document) checkLogState(start *national.LogState) error {
 	case start == nil:
 		return nil
 	case d.Log.Size < start.Size:
-		return trust.Refuse(trust.Rollback, "log of %s: size %d, below %d, with which epoch %d started", d.Province, d.Log.Size, start.Size, d.Epoch)
+		return trust.Refuse(trust.Rollback, "log of %s: size %d, below %d, with which epoch %d started",
+			d.Province, d.Log.Size, start.Size, d.Epoch)
 	case d.Log.Size == start.Size && d.Log.Root != start.Root:
-		return trust.Refuse(trust.RootMismatch, "log of %s: root %s at the start of epoch %d, want %s", d.Province, d.Log.Root.Short(), d.Epoch, start.Root.Short())
+		return trust.Refuse(trust.RootMismatch, "log of %s: root %s at the start of epoch %d, want %s",
+			d.Province, d.Log.Root.Short(), d.Epoch, start.Root.Short())
 	}
 	return nil
 }
 
 // Compromise returns the entry of the national list that makes d the last head that counts.
 func (d *Document) Compromise() national.Compromise {
-	return national.Compromise{Head: national.HeadRef{Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}, TrustList: d.TrustList.Digest, Log: d.Log}
+	return national.Compromise{
+		Head:      national.HeadRef{Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest},
+		TrustList: d.TrustList.Digest,
+		Log:       d.Log,
+	}
 }
 
 // checkLastHead applies the limit that the national list sets on a province's heads. A withdrawn province still has its keys, and could go
@@ -113,15 +128,18 @@ func (d *Document) checkLastHead(entry *national.Province) error {
 	last := entry.LastHead
 	switch c := entry.Compromised; {
 	case entry.InCompromisedEpoch() && d.Compromise() != *c:
-		return trust.Refuse(trust.WrongSuccession, "head %d of %s, which is compromised: only head %d (%s) counts", d.Sequence, d.Province, c.Head.Sequence, c.Head.Digest.Short())
+		return trust.Refuse(trust.WrongSuccession, "head %d of %s, which is compromised: only head %d (%s) counts",
+			d.Sequence, d.Province, c.Head.Sequence, c.Head.Digest.Short())
 	case entry.InCompromisedEpoch():
 		return nil
 	case last == nil || d.Sequence < last.Sequence:
 		return nil
 	case d.Sequence > last.Sequence:
-		return trust.Refuse(trust.WrongSuccession, "head %d of %s, which is withdrawn: its last is %d", d.Sequence, d.Province, last.Sequence)
+		return trust.Refuse(trust.WrongSuccession, "head %d of %s, which is withdrawn: its last is %d",
+			d.Sequence, d.Province, last.Sequence)
 	case d.Digest != last.Digest:
-		return trust.Refuse(trust.DigestMismatch, "last head %d of %s has digest %s, want %s", d.Sequence, d.Province, d.Digest, last.Digest)
+		return trust.Refuse(trust.DigestMismatch, "last head %d of %s has digest %s, want %s",
+			d.Sequence, d.Province, d.Digest, last.Digest)
 	}
 	return nil
 }
@@ -144,13 +162,25 @@ func Contradicts(a, b *Document) (why string, yes bool) {
 	case a.Sequence == b.Sequence:
 		return fmt.Sprintf("two heads %d: %s and %s", a.Sequence, a.Digest, b.Digest), true
 	case b.TrustList.Number < a.TrustList.Number:
-		return fmt.Sprintf("head %d pins trust list %d, head %d the lower %d", a.Sequence, a.TrustList.Number, b.Sequence, b.TrustList.Number), true
+		return fmt.Sprintf(
+			"head %d pins trust list %d, head %d the lower %d",
+			a.Sequence, a.TrustList.Number, b.Sequence, b.TrustList.Number,
+		), true
 	case b.TrustList.Number == a.TrustList.Number && b.TrustList.Digest != a.TrustList.Digest:
-		return fmt.Sprintf("heads %d and %d pin two trust lists %d: %s and %s", a.Sequence, b.Sequence, a.TrustList.Number, a.TrustList.Digest, b.TrustList.Digest), true
+		return fmt.Sprintf(
+			"heads %d and %d pin two trust lists %d: %s and %s",
+			a.Sequence, b.Sequence, a.TrustList.Number, a.TrustList.Digest, b.TrustList.Digest,
+		), true
 	case b.Log.Size < a.Log.Size:
-		return fmt.Sprintf("head %d pins log size %d, head %d the smaller %d", a.Sequence, a.Log.Size, b.Sequence, b.Log.Size), true
+		return fmt.Sprintf(
+			"head %d pins log size %d, head %d the smaller %d",
+			a.Sequence, a.Log.Size, b.Sequence, b.Log.Size,
+		), true
 	case b.Log.Size == a.Log.Size && b.Log.Root != a.Log.Root:
-		return fmt.Sprintf("heads %d and %d pin two roots of log size %d: %s and %s", a.Sequence, b.Sequence, a.Log.Size, a.Log.Root, b.Log.Root), true
+		return fmt.Sprintf(
+			"heads %d and %d pin two roots of log size %d: %s and %s",
+			a.Sequence, b.Sequence, a.Log.Size, a.Log.Root, b.Log.Root,
+		), true
 	}
 	return "", false
 }

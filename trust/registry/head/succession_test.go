@@ -67,7 +67,12 @@ func TestCheckFollows(t *testing.T) {
 		{"another root under one size", changed(next, otherRoot), prev, trust.Equivocation},
 		{"an older head with a higher list", changed(to(1, 99, start), pins(4)), prev, trust.Equivocation},
 		{"lower national list", changed(next, names(1)), prev, trust.Rollback},
-		{"after a year of silence, which still prevents a rollback", changed(to(1, 101, start)), changed(to(1, 100, start-365*86400)), ""},
+		{
+			"after a year of silence, which still prevents a rollback",
+			changed(to(1, 101, start)),
+			changed(to(1, 100, start-365*86400)),
+			"",
+		},
 		{"before a year of silence", changed(to(1, 99, start)), changed(to(1, 100, start-365*86400)), trust.Rollback},
 		{"another epoch", changed(to(2, 1, start)), prev, trust.WrongEpoch},
 		{"issued in the future", changed(to(1, 101, start+61)), prev, trust.FromFuture},
@@ -170,7 +175,8 @@ func TestContradicts(t *testing.T) {
 	} {
 		for _, pair := range [][2]*head.Document{{a, test.b}, {test.b, a}} {
 			if why, got := head.Contradicts(pair[0], pair[1]); got != test.want || got != (why != "") {
-				t.Errorf("%s: Contradicts(%d, %d) = %q, %v, want %v", test.name, pair[0].Sequence, pair[1].Sequence, why, got, test.want)
+				t.Errorf("%s: Contradicts(%d, %d) = %q, %v, want %v",
+					test.name, pair[0].Sequence, pair[1].Sequence, why, got, test.want)
 			}
 		}
 	}

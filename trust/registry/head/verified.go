@@ -38,7 +38,9 @@ func (d *Document) Verify(entry *national.Province, earlier *Verified) (*Verifie
 	if d.Province != entry.Code {
 		return nil, trust.Refuse(trust.ForeignProvince, "head of %s, want of %s", d.Province, entry.Code)
 	}
-	if earlier != nil && earlier.doc == d && slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == earlier.signer }) {
+	if earlier != nil &&
+		earlier.doc == d &&
+		slices.ContainsFunc(entry.HeadKeys, func(k national.Key) bool { return k.Key.ID() == earlier.signer }) {
 		return earlier, nil
 	}
 	probe.Note(probe.Signature, d.envelope.Payload)
@@ -60,7 +62,12 @@ func (d *Document) CheckSigned(entry *national.Province) error {
 
 // Follow runs Document.CheckFollows, unless v has already passed it with the same prev and entry. policy must come from the same national
 // list as entry. On failure Follow returns v with the refusal.
-func (v *Verified) Follow(prev *Document, entry *national.Province, now trust.Time, policy national.Policy) (*Verified, error) {
+func (v *Verified) Follow(
+	prev *Document,
+	entry *national.Province,
+	now trust.Time,
+	policy national.Policy,
+) (*Verified, error) {
 	if v.prev == prev && v.entry == entry {
 		return v, nil
 	}
@@ -74,7 +81,8 @@ func (d *Document) whyUnsigned(entry *national.Province) error {
 	for _, s := range d.envelope.Signatures {
 		for _, k := range entry.HeadKeys {
 			if s.KeyID == k.Key.ID().String() {
-				return trust.Refuse(trust.BadSignature, "head %d of %s: the signature of key %s does not verify", d.Sequence, d.Province, k.Key.ID().Short())
+				return trust.Refuse(trust.BadSignature, "head %d of %s: the signature of key %s does not verify",
+					d.Sequence, d.Province, k.Key.ID().Short())
 			}
 		}
 	}

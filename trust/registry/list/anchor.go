@@ -42,7 +42,9 @@ func checkRoles(at string, roles []Role) error {
 	if len(roles) == 1 && (roles[0] == RoleCopyMaker || roles[0] == RoleCA) { // they combine with no other role
 		return nil
 	}
-	return checkSet(at, roles, 3, func(r Role) bool { return r == RoleIssuer || r == RoleSealMaker || r == RoleTimeStamp })
+	return checkSet(at, roles, 3, func(r Role) bool {
+		return r == RoleIssuer || r == RoleSealMaker || r == RoleTimeStamp
+	})
 }
 
 // checkSet requires at most max members, all valid and distinct.
@@ -92,7 +94,8 @@ func (a *Anchor) checkStatus() error {
 
 func (a *Anchor) checkSigner() error {
 	if a.StatusSigner != SignerSelf && a.StatusSigner != SignerOperator {
-		return trust.BadField(a.at()+".statusSigner", "%.20q, want %s or %s", a.StatusSigner, SignerSelf, SignerOperator)
+		return trust.BadField(a.at()+".statusSigner", "%.20q, want %s or %s",
+			a.StatusSigner, SignerSelf, SignerOperator)
 	}
 	switch c := a.StatusCoverage; {
 	case c.Kind != CoverageLog && c.Kind != CoverageNone:
@@ -104,10 +107,15 @@ func (a *Anchor) checkSigner() error {
 	case c.Kind == CoverageNone && c.Interval != 0:
 		return trust.Inconsistent(a.at()+".statusCoverage", "none with an interval")
 	case c.Interval != 0 && (c.Interval < MinInterval || c.Interval > MaxInterval):
-		return trust.BadField(a.at()+".statusCoverage.interval", "%d s, want %d to %d", c.Interval, MinInterval, MaxInterval)
+		return trust.BadField(a.at()+".statusCoverage.interval", "%d s, want %d to %d",
+			c.Interval, MinInterval, MaxInterval)
 	}
-	if a.HasRole(RoleCopyMaker) && (len(a.StatusKeys) > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone) {
-		return trust.Inconsistent(a.at(), "a copyMaker states no status: want no status keys, the signer self and the coverage none")
+	if a.HasRole(RoleCopyMaker) &&
+		(len(a.StatusKeys) > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone) {
+		return trust.Inconsistent(
+			a.at(),
+			"a copyMaker states no status: want no status keys, the signer self and the coverage none",
+		)
 	}
 	return nil
 }

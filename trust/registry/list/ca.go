@@ -16,9 +16,15 @@ func (a *Anchor) checkCA() error {
 	switch {
 	case !a.HasRole(RoleCA):
 	case grants > 0 || a.StatusSigner != SignerSelf || a.StatusCoverage.Kind != CoverageNone:
-		return trust.Inconsistent(a.at(), "the role ca only links paths: want no subjects, types, formats or status keys, the signer self and the coverage none")
+		return trust.Inconsistent(
+			a.at(),
+			"the role ca only links paths: want no subjects, types, formats or status keys, the signer self and the coverage none",
+		)
 	case !a.CompromisedSince.IsZero():
-		return trust.Inconsistent(a.at(), "the role ca has no compromisedSince, which would stop nothing: mark the anchors below it, or import the CRL that revokes it")
+		return trust.Inconsistent(
+			a.at(),
+			"the role ca has no compromisedSince, which would stop nothing: mark the anchors below it, or import the CRL that revokes it",
+		)
 	}
 	return nil
 }
@@ -30,11 +36,18 @@ func whyNotChained(pool *certs.Pool, c *certs.Certificate, err error) string {
 	case !errors.Is(err, certs.ErrNoPath) || top == nil:
 		return err.Error()
 	case top.Issuer() == top.Subject() && !top.CA:
-		return fmt.Sprintf("%q has signed its own certificate; the coordinator admits it with `hutong national root add --single`", top.SubjectText)
+		return fmt.Sprintf(
+			"%q has signed its own certificate; the coordinator admits it with `hutong national root add --single`",
+			top.SubjectText,
+		)
 	case top.Issuer() == top.Subject():
-		return fmt.Sprintf("%q is not a national root; the coordinator adds one with `hutong national root add`", top.SubjectText)
+		return fmt.Sprintf("%q is not a national root; the coordinator adds one with `hutong national root add`",
+			top.SubjectText)
 	}
-	return fmt.Sprintf("the issuer %q is missing; put its certificate into the same file, or have the coordinator add it with `hutong national root add`", top.IssuerText)
+	return fmt.Sprintf(
+		"the issuer %q is missing; put its certificate into the same file, or have the coordinator add it with `hutong national root add`",
+		top.IssuerText,
+	)
 }
 
 // Revoked returns the anchors that count but have a certificate in their path that n revokes or holds, with the code NotChained. They

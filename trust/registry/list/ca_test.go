@@ -59,7 +59,11 @@ func TestRoleCAGrantsNothing(t *testing.T) {
 func TestNotChainedNamesTheMissingIssuer(t *testing.T) {
 	l := list1()
 	l.Anchors = append(l.Anchors[1:], caAnchor("stranger", pkiOnce().stranger))
-	want := []string{`the issuer "CN=provincial CA,C=CN" is missing`, `the issuer "CN=provincial CA,C=CN" is missing`, `"CN=another root,C=CN" is not a national root`}
+	want := []string{
+		`the issuer "CN=provincial CA,C=CN" is missing`,
+		`the issuer "CN=provincial CA,C=CN" is missing`,
+		`"CN=another root,C=CN" is not a national root`,
+	}
 	refused := list.Evaluate(signed(t, l), entry(), []*certs.Certificate{root()}).Refused
 	for i := range want {
 		if i >= len(refused) || refused[i].Code != trust.NotChained || !strings.HasPrefix(refused[i].Detail, want[i]) {

@@ -28,8 +28,15 @@ const (
 )
 
 func (l *List) check() error {
-	err := cmp.Or(l.checkHead(), l.checkSubjectKeys(), checkSupplyPoints(l.SupplyPoints), national.CheckPeers("peers", l.Peers),
-		pattern.CheckPatterns("codes", l.Codes), checkCounter(l.Counter), l.Extensions.Check())
+	err := cmp.Or(
+		l.checkHead(),
+		l.checkSubjectKeys(),
+		checkSupplyPoints(l.SupplyPoints),
+		national.CheckPeers("peers", l.Peers),
+		pattern.CheckPatterns("codes", l.Codes),
+		checkCounter(l.Counter),
+		l.Extensions.Check(),
+	)
 	if err != nil {
 		return err
 	}
@@ -116,7 +123,8 @@ func checkStatusKeys(at string, keys []StatusKey, place map[trust.KeyID]string) 
 			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "from %d is not below until %d", k.From, *k.Until)
 		}
 		if other, ok := place[k.Key.ID()]; ok {
-			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "key %s also appears in %s", k.Key.ID().Short(), other)
+			return trust.Inconsistent(fmt.Sprintf("%s[%d]", at, i), "key %s also appears in %s",
+				k.Key.ID().Short(), other)
 		}
 		place[k.Key.ID()] = at
 	}

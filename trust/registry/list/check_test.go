@@ -81,7 +81,9 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"later list without one", contradiction, "previous", func(l *list.List) { l.Number = 2 }},
 		{"no issue time", malformed, "issued", func(l *list.List) { l.Issued = 0 }},
 		{"ends as it is issued", contradiction, "nextUpdate", func(l *list.List) { l.NextUpdate = l.Issued }},
-		{"earlier subject keys alone", contradiction, "earlierSubjectKeys", func(l *list.List) { l.EarlierSubjectKeys = []trust.Digest{{1}} }},
+		{"earlier subject keys alone", contradiction, "earlierSubjectKeys", func(l *list.List) {
+			l.EarlierSubjectKeys = []trust.Digest{{1}}
+		}},
 		{"subject key twice", malformed, "earlierSubjectKeys", func(l *list.List) {
 			l.SubjectKeyDigest = trust.Digest{1}
 			l.EarlierSubjectKeys = []trust.Digest{{1}}
@@ -101,32 +103,54 @@ func TestListsThatAreRefused(t *testing.T) {
 			}
 		}},
 		{"plain http", malformed, "supplyPoints[0]", func(l *list.List) { l.SupplyPoints[0] = "http://trust.example" }},
-		{"address with a password", malformed, "supplyPoints[0]", func(l *list.List) { l.SupplyPoints[0] = "https://a:b@trust.example" }},
+		{"address with a password", malformed, "supplyPoints[0]", func(l *list.List) {
+			l.SupplyPoints[0] = "https://a:b@trust.example"
+		}},
 		// net/url accepts this address under some toolchain settings, which would make nodes disagree.
-		{"IPv6 address without brackets", malformed, "supplyPoints[0]", func(l *list.List) { l.SupplyPoints[0] = "https://2001:db8::1/" }},
-		{"address twice", malformed, "supplyPoints[1]", func(l *list.List) { l.SupplyPoints = append(l.SupplyPoints, l.SupplyPoints[0]) }},
+		{"IPv6 address without brackets", malformed, "supplyPoints[0]", func(l *list.List) {
+			l.SupplyPoints[0] = "https://2001:db8::1/"
+		}},
+		{"address twice", malformed, "supplyPoints[1]", func(l *list.List) {
+			l.SupplyPoints = append(l.SupplyPoints, l.SupplyPoints[0])
+		}},
 		{"address too long", malformed, "supplyPoints[0]", func(l *list.List) {
 			l.SupplyPoints[0] = "https://" + strings.Repeat("a", list.MaxURLBytes)
 		}},
 		{"peer twice", malformed, "peers[1]", func(l *list.List) { l.Peers = append(l.Peers, l.Peers[0]) }},
 
-		{"unordered anchors", malformed, "anchor ca", func(l *list.List) { l.Anchors[0], l.Anchors[1] = l.Anchors[1], l.Anchors[0] }},
+		{"unordered anchors", malformed, "anchor ca", func(l *list.List) {
+			l.Anchors[0], l.Anchors[1] = l.Anchors[1], l.Anchors[0]
+		}},
 		{"id twice", malformed, "anchor ca", func(l *list.List) { l.Anchors[1].ID = "ca" }},
 		{"capital in an id", malformed, "id", func(l *list.List) { l.Anchors[0].ID = "CA" }},
 		{"no id", malformed, "id", func(l *list.List) { l.Anchors[0].ID = "" }},
-		{"id too long", malformed, "id", func(l *list.List) { l.Anchors[0].ID = strings.Repeat("a", list.MaxIDBytes+1) }},
+		{"id too long", malformed, "id", func(l *list.List) {
+			l.Anchors[0].ID = strings.Repeat("a", list.MaxIDBytes+1)
+		}},
 		{"no name", malformed, "name", func(l *list.List) { l.Anchors[0].Name = "" }},
 		{"line break in a name", malformed, "name", func(l *list.List) { l.Anchors[0].Name = "a\nb" }},
 		{"no authority", malformed, "authority", func(l *list.List) { l.Anchors[0].Authority = "" }},
 		{"no role", malformed, "roles", func(l *list.List) { l.Anchors[0].Roles = nil }},
 		{"unknown role", malformed, "roles", func(l *list.List) { l.Anchors[0].Roles = []list.Role{"Issuer"} }},
-		{"role twice", malformed, "roles", func(l *list.List) { l.Anchors[0].Roles = []list.Role{list.RoleIssuer, list.RoleIssuer} }},
-		{"copy maker with another role", malformed, "roles", func(l *list.List) { l.Anchors[0].Roles = []list.Role{list.RoleSealMaker, list.RoleCopyMaker} }},
-		{"copy maker with a say in statuses", trust.Contradiction, "copyMaker", func(l *list.List) { l.Anchors[0].Roles = []list.Role{list.RoleCopyMaker} }},
-		{"subject with other characters", malformed, "subjects", func(l *list.List) { l.Anchors[0].Subjects = []string{"a b"} }},
+		{"role twice", malformed, "roles", func(l *list.List) {
+			l.Anchors[0].Roles = []list.Role{list.RoleIssuer, list.RoleIssuer}
+		}},
+		{"copy maker with another role", malformed, "roles", func(l *list.List) {
+			l.Anchors[0].Roles = []list.Role{list.RoleSealMaker, list.RoleCopyMaker}
+		}},
+		{"copy maker with a say in statuses", trust.Contradiction, "copyMaker", func(l *list.List) {
+			l.Anchors[0].Roles = []list.Role{list.RoleCopyMaker}
+		}},
+		{"subject with other characters", malformed, "subjects", func(l *list.List) {
+			l.Anchors[0].Subjects = []string{"a b"}
+		}},
 		{"subject twice", malformed, "subjects", func(l *list.List) { l.Anchors[0].Subjects = []string{"A", "A"} }},
-		{"pattern of types", malformed, "credentialTypes", func(l *list.List) { l.Anchors[0].CredentialTypes = []string{"111*"} }},
-		{"type twice", malformed, "credentialTypes", func(l *list.List) { l.Anchors[0].CredentialTypes = []string{"a", "a"} }},
+		{"pattern of types", malformed, "credentialTypes", func(l *list.List) {
+			l.Anchors[0].CredentialTypes = []string{"111*"}
+		}},
+		{"type twice", malformed, "credentialTypes", func(l *list.List) {
+			l.Anchors[0].CredentialTypes = []string{"a", "a"}
+		}},
 		{"empty format", malformed, "formats", func(l *list.List) { l.Anchors[0].Formats = []string{""} }},
 
 		{"unknown status", malformed, "status", func(l *list.List) { l.Anchors[0].Status = "valid" }},
@@ -136,25 +160,42 @@ func TestListsThatAreRefused(t *testing.T) {
 		}},
 		{"history newest first", contradiction, "since", func(l *list.List) {
 			s := l.Anchors[0].Since
-			l.Anchors[0].History = []list.Period{{Status: list.Suspended, Since: s - 1}, {Status: list.Granted, Since: s - 2}}
+			l.Anchors[0].History = []list.Period{
+				{Status: list.Suspended, Since: s - 1},
+				{Status: list.Granted, Since: s - 2},
+			}
 		}},
-		{"compromised without an index", contradiction, "lastTrustedIndex", func(l *list.List) { l.Anchors[0].CompromisedSince = start }},
-		{"index without a compromise", contradiction, "compromisedSince", func(l *list.List) { l.Anchors[0].LastTrustedIndex = new(uint64(1)) }},
+		{"compromised without an index", contradiction, "lastTrustedIndex", func(l *list.List) {
+			l.Anchors[0].CompromisedSince = start
+		}},
+		{"index without a compromise", contradiction, "compromisedSince", func(l *list.List) {
+			l.Anchors[0].LastTrustedIndex = new(uint64(1))
+		}},
 		{"unknown signer", malformed, "statusSigner", func(l *list.List) { l.Anchors[0].StatusSigner = "" }},
 		{"unknown coverage", malformed, "statusCoverage", func(l *list.List) { l.Anchors[0].StatusCoverage.Kind = "" }},
-		{"CRL over ftp", malformed, "crls[0]", func(l *list.List) { l.Anchors[0].CRLs = []string{"ftp://a.example/1"} }},
-		{"CRL twice", malformed, "crls[1]", func(l *list.List) { l.Anchors[0].CRLs = []string{"ldap://a.example", "ldap://a.example"} }},
+		{"CRL over ftp", malformed, "crls[0]", func(l *list.List) {
+			l.Anchors[0].CRLs = []string{"ftp://a.example/1"}
+		}},
+		{"CRL twice", malformed, "crls[1]", func(l *list.List) {
+			l.Anchors[0].CRLs = []string{"ldap://a.example", "ldap://a.example"}
+		}},
 		{"many CRLs", malformed, "crls", func(l *list.List) {
 			for i := range list.MaxCRLs + 1 {
 				l.Anchors[0].CRLs = append(l.Anchors[0].CRLs, fmt.Sprintf("http://a.example/%d", i))
 			}
 		}},
-		{"coverage without a begin", contradiction, "statusCoverage", func(l *list.List) { l.Anchors[0].StatusCoverage.Since = 0 }},
-		{"no coverage with a begin", contradiction, "statusCoverage", func(l *list.List) { l.Anchors[0].StatusCoverage.Kind = list.CoverageNone }},
+		{"coverage without a begin", contradiction, "statusCoverage", func(l *list.List) {
+			l.Anchors[0].StatusCoverage.Since = 0
+		}},
+		{"no coverage with a begin", contradiction, "statusCoverage", func(l *list.List) {
+			l.Anchors[0].StatusCoverage.Kind = list.CoverageNone
+		}},
 
 		{"empty span", contradiction, "statusKeys[0]", func(l *list.List) { l.Anchors[2].StatusKeys[0].From = 100 }},
 		{"status key not set", malformed, "key", func(l *list.List) { l.Anchors[2].StatusKeys[0].Key = nil }},
-		{"status key twice in an anchor", contradiction, "statusKeys[1]", func(l *list.List) { l.Anchors[2].StatusKeys[1].Key = key(21).Public() }},
+		{"status key twice in an anchor", contradiction, "statusKeys[1]", func(l *list.List) {
+			l.Anchors[2].StatusKeys[1].Key = key(21).Public()
+		}},
 		{"status key in two anchors", contradiction, "statusKeys[1]", func(l *list.List) {
 			l.Anchors[0].StatusKeys = []list.StatusKey{{Key: key(22).Public()}}
 		}},

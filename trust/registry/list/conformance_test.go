@@ -53,8 +53,16 @@ func TestConformanceGenuineAnchors(t *testing.T) {
 		l.Anchors = []list.Anchor{anchor("foreign", pkiOnce().stranger), anchor("genuine", read(c.File))}
 		e.Authorities = []string{l.Anchors[0].Authority}
 		got := list.Evaluate(signed(t, l, 0, 1), e, []*certs.Certificate{must(certs.Parse(read(c.ChainsTo)))})
-		if len(got.Anchors) != 1 || got.Anchors[0].ID != "genuine" || len(got.Refused) != 1 || got.Refused[0].Code != trust.NotChained {
-			t.Errorf("%s: Evaluate() = %d counting and %v refused, want the genuine one counting and the foreign one not-chained", c.File, len(got.Anchors), got.Refused)
+		if len(got.Anchors) != 1 ||
+			got.Anchors[0].ID != "genuine" ||
+			len(got.Refused) != 1 ||
+			got.Refused[0].Code != trust.NotChained {
+			t.Errorf(
+				"%s: Evaluate() = %d counting and %v refused, want the genuine one counting and the foreign one not-chained",
+				c.File,
+				len(got.Anchors),
+				got.Refused,
+			)
 			continue
 		}
 		if got.Anchors[0].Covers(must(certs.Parse(pkiOnce().leaf))) {

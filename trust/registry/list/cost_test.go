@@ -27,7 +27,14 @@ func (c *crowd) ReadAt(p []byte, offset int64) (int, error) {
 }
 
 func selfSigned(serial, n int, ca bool, crls ...string) *certs.Certificate {
-	t := certs.Template{CommonName: "office", CA: ca, Serial: []byte{byte(serial + 1)}, NotBefore: start, NotAfter: start + day, CRLs: crls}
+	t := certs.Template{
+		CommonName: "office",
+		CA:         ca,
+		Serial:     []byte{byte(serial + 1)},
+		NotBefore:  start,
+		NotAfter:   start + day,
+		CRLs:       crls,
+	}
 	return must(certs.Parse(must(certs.SelfSigned(rand.Reader, t, key(n)))))
 }
 
@@ -63,7 +70,9 @@ func newCrowd(t *testing.T, fill func(i int, a *list.Anchor)) *crowd {
 func TestCountCoversWhatASearchParses(t *testing.T) {
 	victim := selfSigned(0, 15, false).KeyID()
 	search := registry.Search{Credential: &credential.Credential{KID: victim[:]}}
-	behindCollision := newCrowd(t, func(i int, a *list.Anchor) { a.Certificate = selfSigned(i, 16-min(i, 1), false).Raw })
+	behindCollision := newCrowd(t, func(i int, a *list.Anchor) {
+		a.Certificate = selfSigned(i, 16-min(i, 1), false).Raw
+	})
 	behindCollision.List.Collide(0, list.ByKey(victim[:]))
 	asCAs := newCrowd(t, func(i int, a *list.Anchor) {
 		a.Certificate = selfSigned(i, 15, true).Raw
@@ -92,6 +101,7 @@ func TestPartitionOfParsesTheAnchorsOnce(t *testing.T) {
 	c.CRLPartitionOf(stranger)
 	c.parsed = 0
 	if p := c.CRLPartitionOf(stranger); p == nil || c.parsed > 1 {
-		t.Errorf("the second CRLPartitionOf() = %v after parsing %d anchors, want a partition after at most one", p, c.parsed)
+		t.Errorf("the second CRLPartitionOf() = %v after parsing %d anchors, want a partition after at most one",
+			p, c.parsed)
 	}
 }

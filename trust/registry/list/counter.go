@@ -25,7 +25,9 @@ type CounterFields struct {
 
 // CounterFieldsOf returns the names of a type's counter fields, or nil. The caller must not modify them.
 func (l *List) CounterFieldsOf(credentialType string) []string {
-	at, found := slices.BinarySearchFunc(l.Counter, credentialType, func(c CounterFields, t string) int { return strings.Compare(c.Type, t) })
+	at, found := slices.BinarySearchFunc(l.Counter, credentialType, func(c CounterFields, t string) int {
+		return strings.Compare(c.Type, t)
+	})
 	if !found {
 		return nil
 	}

@@ -31,7 +31,8 @@ func (a *Anchor) checkCRLs(all map[string]bool) error {
 		}
 		all[address] = true
 		if len(all) > MaxCRLAddresses {
-			return trust.BadField(at, "%d including those of earlier anchors, want at most %d", len(all), MaxCRLAddresses)
+			return trust.BadField(at, "%d including those of earlier anchors, want at most %d",
+				len(all), MaxCRLAddresses)
 		}
 	}
 	return nil

@@ -34,7 +34,8 @@ type Anchored struct {
 	Anchor
 	Province    trust.Province
 	Certificate *certs.Certificate
-	Path        []*certs.Certificate // the certificate first, a national root last; the certificate alone if it is a root
+	// the certificate first, a national root last; the certificate alone if it is a root
+	Path []*certs.Certificate
 
 	pool       *certs.Pool // frozen; see poolOf
 	unverified bool        // see FindLazily; such an anchor never leaves this package
@@ -63,7 +64,13 @@ func Evaluate(d *Document, entry *national.Province, roots []*certs.Certificate)
 }
 
 // evaluate leaves signatures open where it can if lazily is set.
-func evaluate(d *Document, entry *national.Province, roots []*certs.Certificate, work *budget.Budget, lazily bool) *Evaluated {
+func evaluate(
+	d *Document,
+	entry *national.Province,
+	roots []*certs.Certificate,
+	work *budget.Budget,
+	lazily bool,
+) *Evaluated {
 	e := &Evaluated{Document: d, roots: roots}
 	parsed := make([]*certs.Certificate, len(d.List.Anchors))
 	why := make([]error, len(d.List.Anchors))
@@ -143,12 +150,17 @@ func (a *Anchor) checkClaims(c *certs.Certificate, entry *national.Province) err
 			return trust.Refuse(trust.OverClaim, "certificate: its key fits none of the admitted algorithms")
 		}
 		if algorithm == certs.RS256 {
-			return trust.Refuse(trust.OverClaim, "certificate: RSA key; the coordinator grants %s that with `hutong national admit --rsa`", entry.Code)
+			return trust.Refuse(
+				trust.OverClaim,
+				"certificate: RSA key; the coordinator grants %s that with `hutong national admit --rsa`",
+				entry.Code,
+			)
 		}
 		return trust.Refuse(trust.OverClaim, "certificate: %s key, which %s may not use", algorithm, entry.Code)
 	}
 	if a.HasRole(RoleIssuer) && !entry.MayName(a.Authority) {
-		return trust.Refuse(trust.OverClaim, "authority: %q belongs elsewhere, and %s may not list it", a.Authority, entry.Code)
+		return trust.Refuse(trust.OverClaim, "authority: %q belongs elsewhere, and %s may not list it",
+			a.Authority, entry.Code)
 	}
 	for _, t := range a.CredentialTypes {
 		if !entry.MayGrant(t) {

@@ -29,10 +29,18 @@ func TestEvaluate(t *testing.T) {
 		change  func(*list.List, *national.Province)
 	}{
 		{"all chain", []string{"ca", "ca.sub", "leaf"}, nil, func(*list.List, *national.Province) {}},
-		{"certificate that cannot be read", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.Malformed},
-			func(l *list.List, _ *national.Province) { l.Anchors[2].Certificate = x.leaf[:90] }},
-		{"CA between cannot be read", []string{"ca"}, map[string]trust.RefusalCode{"ca.sub": trust.Malformed, "leaf": trust.NotChained},
-			func(l *list.List, _ *national.Province) { l.Anchors[1].Certificate = nil }},
+		{
+			"certificate that cannot be read",
+			[]string{"ca", "ca.sub"},
+			map[string]trust.RefusalCode{"leaf": trust.Malformed},
+			func(l *list.List, _ *national.Province) { l.Anchors[2].Certificate = x.leaf[:90] },
+		},
+		{
+			"CA between cannot be read",
+			[]string{"ca"},
+			map[string]trust.RefusalCode{"ca.sub": trust.Malformed, "leaf": trust.NotChained},
+			func(l *list.List, _ *national.Province) { l.Anchors[1].Certificate = nil },
+		},
 		{"another root", []string{"ca.sub", "leaf"}, map[string]trust.RefusalCode{"x": trust.NotChained},
 			func(l *list.List, _ *national.Province) {
 				l.Anchors = []list.Anchor{anchor("a", x.ca), l.Anchors[1], l.Anchors[2], anchor("x", x.stranger)}
@@ -40,31 +48,61 @@ func TestEvaluate(t *testing.T) {
 			}},
 		{"type of another kind", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.OverClaim},
 			func(l *list.List, _ *national.Province) { l.Anchors[2].CredentialTypes = []string{"11100001", "222"} }},
-		{"no pattern at all", nil, map[string]trust.RefusalCode{"ca": trust.OverClaim, "ca.sub": trust.OverClaim, "leaf": trust.OverClaim},
-			func(_ *list.List, e *national.Province) { e.Types = nil }},
-		{"algorithm not granted", nil, map[string]trust.RefusalCode{"ca": trust.OverClaim, "ca.sub": trust.OverClaim, "leaf": trust.OverClaim},
-			func(_ *list.List, e *national.Province) { e.Algorithms = []string{"RS256"} }},
-		{"end entity with subjects", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.Contradiction},
-			func(l *list.List, _ *national.Province) { l.Anchors[2].Subjects = []string{"A"} }},
+		{
+			"no pattern at all",
+			nil,
+			map[string]trust.RefusalCode{"ca": trust.OverClaim, "ca.sub": trust.OverClaim, "leaf": trust.OverClaim},
+			func(_ *list.List, e *national.Province) { e.Types = nil },
+		},
+		{
+			"algorithm not granted",
+			nil,
+			map[string]trust.RefusalCode{"ca": trust.OverClaim, "ca.sub": trust.OverClaim, "leaf": trust.OverClaim},
+			func(_ *list.List, e *national.Province) { e.Algorithms = []string{"RS256"} },
+		},
+		{
+			"end entity with subjects",
+			[]string{"ca", "ca.sub"},
+			map[string]trust.RefusalCode{"leaf": trust.Contradiction},
+			func(l *list.List, _ *national.Province) { l.Anchors[2].Subjects = []string{"A"} },
+		},
 		{"withdrawn counts for the time before", []string{"ca", "ca.sub", "leaf"}, nil,
 			func(l *list.List, _ *national.Province) { l.Anchors[2].Status = list.Withdrawn }},
 		{"one certificate in two anchors", []string{"ca", "ca.sub", "leaf", "x"}, nil,
 			func(l *list.List, _ *national.Province) { l.Anchors = append(l.Anchors, anchor("x", x.ca)) }},
-		{"authority of another province", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.OverClaim},
-			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "11330000MB0000000A" }},
+		{
+			"authority of another province",
+			[]string{"ca", "ca.sub"},
+			map[string]trust.RefusalCode{"leaf": trust.OverClaim},
+			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "11330000MB0000000A" },
+		},
 		{"ministry", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.OverClaim},
 			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "11100000000013338W" }},
-		{"authorities that the national list grants", []string{"ca", "ca.sub", "leaf"}, nil, func(l *list.List, e *national.Province) {
-			l.Anchors[0].Authority = "11330000MB0000000A"
-			l.Anchors[2].Authority = "11100000000013338W"
-			e.Authorities = []string{"11330000*", "11100000000013338W"}
-		}},
-		{"maker of seals from another province", []string{"ca", "ca.sub", "leaf"}, nil, func(l *list.List, _ *national.Province) {
-			l.Anchors[2].Authority = "911101080000000000"
-			l.Anchors[2].Roles = []list.Role{list.RoleSealMaker}
-		}},
-		{"region of another province as the authority", []string{"ca", "ca.sub"}, map[string]trust.RefusalCode{"leaf": trust.OverClaim},
-			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "330100" }},
+		{
+			"authorities that the national list grants",
+			[]string{"ca", "ca.sub", "leaf"},
+			nil,
+			func(l *list.List, e *national.Province) {
+				l.Anchors[0].Authority = "11330000MB0000000A"
+				l.Anchors[2].Authority = "11100000000013338W"
+				e.Authorities = []string{"11330000*", "11100000000013338W"}
+			},
+		},
+		{
+			"maker of seals from another province",
+			[]string{"ca", "ca.sub", "leaf"},
+			nil,
+			func(l *list.List, _ *national.Province) {
+				l.Anchors[2].Authority = "911101080000000000"
+				l.Anchors[2].Roles = []list.Role{list.RoleSealMaker}
+			},
+		},
+		{
+			"region of another province as the authority",
+			[]string{"ca", "ca.sub"},
+			map[string]trust.RefusalCode{"leaf": trust.OverClaim},
+			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "330100" },
+		},
 		{"authority of no province", []string{"ca", "ca.sub", "leaf"}, nil,
 			func(l *list.List, _ *national.Province) { l.Anchors[2].Authority = "police" }},
 	} {
@@ -85,12 +123,15 @@ func TestEvaluate(t *testing.T) {
 		if test.name == "another root" {
 			test.refused["a"] = trust.OverClaim
 		}
-		if !slices.Equal(ids(got), test.counts) || (fmt.Sprint(refused) != fmt.Sprint(test.refused) && len(refused)+len(test.refused) > 0) {
-			t.Errorf("%s: Evaluate() = %v counting and %v refused, want %v and %v", test.name, ids(got), got.Refused, test.counts, test.refused)
+		if !slices.Equal(ids(got), test.counts) ||
+			(fmt.Sprint(refused) != fmt.Sprint(test.refused) && len(refused)+len(test.refused) > 0) {
+			t.Errorf("%s: Evaluate() = %v counting and %v refused, want %v and %v",
+				test.name, ids(got), got.Refused, test.counts, test.refused)
 		}
 		for _, a := range got.Anchors {
 			if a.Province != e.Code || a.Path[0] != a.Certificate || len(a.Path) == 1 {
-				t.Errorf("%s: anchor %s of %s has a path of %d, want one that starts with its certificate", test.name, a.ID, a.Province, len(a.Path))
+				t.Errorf("%s: anchor %s of %s has a path of %d, want one that starts with its certificate",
+					test.name, a.ID, a.Province, len(a.Path))
 			}
 		}
 	}
@@ -121,7 +162,13 @@ func TestPathLength(t *testing.T) {
 	under := must(certs.Issue(rand.Reader, template, key(17).Public(), must(certs.Parse(narrow)), key(15)))
 	tooDeep := must(certs.Issue(rand.Reader, template, key(18).Public(), must(certs.Parse(deep)), key(16)))
 	l := list1()
-	l.Anchors = []list.Anchor{anchor("a-narrow", narrow), anchor("b-deep", deep), anchor("c-under", under), anchor("d-too-deep", tooDeep), anchor("e-ca", x.ca)}
+	l.Anchors = []list.Anchor{
+		anchor("a-narrow", narrow),
+		anchor("b-deep", deep),
+		anchor("c-under", under),
+		anchor("d-too-deep", tooDeep),
+		anchor("e-ca", x.ca),
+	}
 	got := list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
 	var counts []string
 	for _, a := range got.Anchors {
@@ -148,7 +195,12 @@ func TestSpeaksFor(t *testing.T) {
 	named := issue(certs.Template{CommonName: "named"}, 31)
 	company := issue(certs.Template{CommonName: "a company", OrganizationCode: "91310000YY"}, 32)
 	bare := issue(certs.Template{CommonName: "without a code"}, 33)
-	below := issue(certs.Template{CommonName: "CA of the listed", OrganizationCode: "11310000MB0000000B", CA: true, PathLen: -1}, 34)
+	below := issue(certs.Template{
+		CommonName:       "CA of the listed",
+		OrganizationCode: "11310000MB0000000B",
+		CA:               true,
+		PathLen:          -1,
+	}, 34)
 	l := list1()
 	l.Anchors[0].Subjects = []string{"11310000MB0000000B", named.SubjectDigest().String()}
 	e := list.Evaluate(signed(t, l, 0, 1), entry(), []*certs.Certificate{root()})
@@ -204,10 +256,13 @@ func TestGrants(t *testing.T) {
 
 func TestStatusAt(t *testing.T) {
 	a := list.Anchor{
-		History: []list.Period{{Status: list.Granted, Since: 100}, {Status: list.Suspended, Since: 200, Reason: "audit"}},
-		Status:  list.Withdrawn,
-		Since:   300,
-		Reason:  "merged",
+		History: []list.Period{
+			{Status: list.Granted, Since: 100},
+			{Status: list.Suspended, Since: 200, Reason: "audit"},
+		},
+		Status: list.Withdrawn,
+		Since:  300,
+		Reason: "merged",
 	}
 	for _, test := range []struct {
 		at     trust.Time
@@ -215,12 +270,18 @@ func TestStatusAt(t *testing.T) {
 		since  trust.Time
 		reason string
 	}{
-		{99, "", 0, ""}, {100, list.Granted, 100, ""}, {199, list.Granted, 100, ""}, {200, list.Suspended, 200, "audit"},
-		{299, list.Suspended, 200, "audit"}, {300, list.Withdrawn, 300, "merged"}, {1 << 40, list.Withdrawn, 300, "merged"},
+		{99, "", 0, ""},
+		{100, list.Granted, 100, ""},
+		{199, list.Granted, 100, ""},
+		{200, list.Suspended, 200, "audit"},
+		{299, list.Suspended, 200, "audit"},
+		{300, list.Withdrawn, 300, "merged"},
+		{1 << 40, list.Withdrawn, 300, "merged"},
 	} {
 		status, since, reason := a.StatusAt(test.at)
 		if status != test.status || since != test.since || reason != test.reason {
-			t.Errorf("StatusAt(%d) = %q, %d, %q, want %q, %d, %q", test.at, status, since, reason, test.status, test.since, test.reason)
+			t.Errorf("StatusAt(%d) = %q, %d, %q, want %q, %d, %q",
+				test.at, status, since, reason, test.status, test.since, test.reason)
 		}
 	}
 }
@@ -262,8 +323,11 @@ func TestStatusSigners(t *testing.T) {
 		counter := statuslog.NewCounter(l)
 		got, _ := counter.Key(m)
 		err := counter.CheckSigner(m)
-		if codeOf(err) != test.want || (err == nil) != got.Equal(key(test.n).Public()) || errors.Is(err, list.ErrOutsideSpan) != test.outside {
-			t.Errorf("%s: Key(), CheckSigner() = %v, %v, want %q (outside a span: %v)", test.name, got, err, test.want, test.outside)
+		if codeOf(err) != test.want ||
+			(err == nil) != got.Equal(key(test.n).Public()) ||
+			errors.Is(err, list.ErrOutsideSpan) != test.outside {
+			t.Errorf("%s: Key(), CheckSigner() = %v, %v, want %q (outside a span: %v)",
+				test.name, got, err, test.want, test.outside)
 		}
 	}
 }
@@ -274,7 +338,10 @@ func BenchmarkEvaluate(b *testing.B) {
 	sub := must(certs.Parse(x.sub))
 	for i := range 2000 {
 		t := certs.Template{CommonName: fmt.Sprint("authority ", i), NotBefore: start, NotAfter: start + day}
-		l.Anchors = append(l.Anchors, anchor(fmt.Sprintf("m%06d", i), must(certs.Issue(rand.Reader, t, key(13).Public(), sub, key(12)))))
+		l.Anchors = append(
+			l.Anchors,
+			anchor(fmt.Sprintf("m%06d", i), must(certs.Issue(rand.Reader, t, key(13).Public(), sub, key(12)))),
+		)
 	}
 	d := signed(b, l, 0, 1)
 	roots := []*certs.Certificate{root()}

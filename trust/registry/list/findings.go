@@ -127,7 +127,8 @@ func (f *Findings) Check(others *Findings) error {
 	case f.ListKeysRevoked != others.ListKeysRevoked:
 		return fmt.Errorf("listKeysRevoked is %v, want %v", f.ListKeysRevoked, others.ListKeysRevoked)
 	case !bytes.Equal(ours.encode(), theirs.encode()):
-		return fmt.Errorf("the outcomes differ: %d anchors count and %d do not, want %d and %d", f.Counting, f.Refused, others.Counting, others.Refused)
+		return fmt.Errorf("the outcomes differ: %d anchors count and %d do not, want %d and %d",
+			f.Counting, f.Refused, others.Counting, others.Refused)
 	case !bytes.Equal(f.index(), others.index()):
 		return errors.New("the index does not match the list")
 	}

@@ -19,7 +19,14 @@ func reading(raw []byte) list.Source {
 }
 
 // sameAs compares an evaluated list with one restored from its findings.
-func sameAs(t *testing.T, name string, d *list.Document, e *national.Province, roots []*certs.Certificate, want *list.Evaluated) {
+func sameAs(
+	t *testing.T,
+	name string,
+	d *list.Document,
+	e *national.Province,
+	roots []*certs.Certificate,
+	want *list.Evaluated,
+) {
 	t.Helper()
 	f := list.Find(d, e, roots)
 	if again := list.Find(d, e, roots); !reflect.DeepEqual(f, again) {
@@ -31,7 +38,8 @@ func sameAs(t *testing.T, name string, d *list.Document, e *national.Province, r
 		t.Fatalf("%s: the list cannot be read from its findings: %v", name, err)
 	}
 	if int(f.Counting) != len(want.Anchors) || int(f.Refused) != len(want.Refused) {
-		t.Errorf("%s: findings count %d and refuse %d, want %d and %d", name, f.Counting, f.Refused, len(want.Anchors), len(want.Refused))
+		t.Errorf("%s: findings count %d and refuse %d, want %d and %d",
+			name, f.Counting, f.Refused, len(want.Anchors), len(want.Refused))
 	}
 	if !reflect.DeepEqual(shown(got), shown(want)) {
 		t.Errorf("%s: the findings tell %v, want %v", name, shown(got), shown(want))
@@ -113,9 +121,21 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 		template := certs.Template{CommonName: name, CA: ca, PathLen: -1, NotBefore: start, NotAfter: start + day}
 		return must(certs.Issue(rand.Reader, template, key.Public(), issuer, by))
 	}
-	liar := must(certs.Parse(must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "CA", CA: true, PathLen: -1, NotBefore: start, NotAfter: start + day}, key(30)))))
+	liar := must(
+		certs.Parse(
+			must(certs.SelfSigned(rand.Reader, certs.Template{
+				CommonName: "CA",
+				CA:         true,
+				PathLen:    -1,
+				NotBefore:  start,
+				NotAfter:   start + day,
+			}, key(30))),
+		),
+	)
 	for name, make := range map[string]func(i int) []byte{
-		"CAs of one name, each with a key of its own, signed by none of them": func(i int) []byte { return issue("CA", true, key(40+i), key(30), liar) },
+		"CAs of one name, each with a key of its own, signed by none of them": func(i int) []byte {
+			return issue("CA", true, key(40+i), key(30), liar)
+		},
 		"one CA with many certificates": func(i int) []byte {
 			if i%2 == 0 {
 				return issue("CA", true, key(30), key(10), root())
@@ -146,7 +166,12 @@ func TestHostileListCostsItsBudget(t *testing.T) {
 			}
 		}
 		if little.Left() > 0 || costly == 0 || costly == n {
-			t.Errorf("%s: with a quarter of the work %d anchors are refused as too costly, and %d is left; want some, and nothing", name, costly, little.Left())
+			t.Errorf(
+				"%s: with a quarter of the work %d anchors are refused as too costly, and %d is left; want some, and nothing",
+				name,
+				costly,
+				little.Left(),
+			)
 		}
 	}
 }
@@ -159,6 +184,7 @@ func TestLargeHonestListFits(t *testing.T) {
 	each := (list.EvaluateWork - work.Left()) / budget.Work(len(d.List.Anchors))
 	smallest := len(d.Raw) / len(d.List.Anchors)
 	if most := list.MaxBytes / smallest; each*budget.Work(most) > list.EvaluateWork {
-		t.Errorf("%d anchors of %d bytes fit into a list and cost %d each, which is more than the %d for all", most, smallest, each, list.EvaluateWork)
+		t.Errorf("%d anchors of %d bytes fit into a list and cost %d each, which is more than the %d for all",
+			most, smallest, each, list.EvaluateWork)
 	}
 }

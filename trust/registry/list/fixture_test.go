@@ -46,7 +46,14 @@ type pki struct{ root, ca, sub, leaf, stranger []byte }
 
 var pkiOnce = sync.OnceValue(func() (x pki) {
 	issue := func(name, code string, ca bool, n int, issuer []byte, by int) []byte {
-		t := certs.Template{CommonName: name, OrganizationCode: code, CA: ca, PathLen: -1, NotBefore: start - 100*day, NotAfter: start + 1000*day}
+		t := certs.Template{
+			CommonName:       name,
+			OrganizationCode: code,
+			CA:               ca,
+			PathLen:          -1,
+			NotBefore:        start - 100*day,
+			NotAfter:         start + 1000*day,
+		}
 		if issuer == nil {
 			return must(certs.SelfSigned(rand.Reader, t, key(n)))
 		}
@@ -110,7 +117,10 @@ func list1() *list.List {
 		Peers:              []national.Peer{{ID: "12D3KooWA", Addrs: []string{"/dns4/node.example/tcp/4001"}}},
 	}
 	l.Anchors[0].Subjects = []string{"11310000MB0000000B", "91310000XX"}
-	l.Anchors[2].StatusKeys = []list.StatusKey{{Key: key(21).Public(), Until: new(uint64(100))}, {Key: key(22).Public(), From: 100}}
+	l.Anchors[2].StatusKeys = []list.StatusKey{
+		{Key: key(21).Public(), Until: new(uint64(100))},
+		{Key: key(22).Public(), From: 100},
+	}
 	return l
 }
 

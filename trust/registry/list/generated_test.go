@@ -30,8 +30,13 @@ type issuer struct {
 
 var (
 	sampleCodes     = []string{"11310000MB0000000A", "11310000MB0000000B", "11310000MB0000000C", "11330000MB0000000D"}
-	sampleAddresses = []string{"http://crl.example/a.crl", "http://crl.example/b.crl", "http://crl.example/c.crl", "ldap://crl.example/cn=a,o=ca"}
-	sampleTypes     = []string{"11100001", "11100002", "11100003", "11100001", "11100002", "11100003", "99900001"}
+	sampleAddresses = []string{
+		"http://crl.example/a.crl",
+		"http://crl.example/b.crl",
+		"http://crl.example/c.crl",
+		"ldap://crl.example/cn=a,o=ca",
+	}
+	sampleTypes = []string{"11100001", "11100002", "11100003", "11100001", "11100002", "11100003", "99900001"}
 )
 
 func oneOf[T any](s *sample, all ...T) T { return all[s.IntN(len(all))] }
@@ -42,7 +47,13 @@ func someOf[T any](s *sample, all ...T) []T {
 
 // issue makes a certificate for a key. by may be nil. One in eight has a wrong signature.
 func (s *sample) issue(name string, ca bool, n int, by *issuer) *certs.Certificate {
-	t := certs.Template{CommonName: name, CA: ca, PathLen: oneOf(s, -1, -1, -1, 0), NotBefore: start - 100*day, NotAfter: start + oneOf[trust.Time](s, -50, 10, 20, 500)*day}
+	t := certs.Template{
+		CommonName: name,
+		CA:         ca,
+		PathLen:    oneOf(s, -1, -1, -1, 0),
+		NotBefore:  start - 100*day,
+		NotAfter:   start + oneOf[trust.Time](s, -50, 10, 20, 500)*day,
+	}
 	if !ca {
 		t.OrganizationCode = oneOf(s, append(sampleCodes, "")...)
 		t.CRLs = someOf(s, sampleAddresses...)
@@ -69,7 +80,11 @@ func (s *sample) issue(name string, ca bool, n int, by *issuer) *certs.Certifica
 
 func newSample(t testing.TB, seed uint64) *sample {
 	s := &sample{Rand: rand.New(rand.NewPCG(seed, 0)), entry: entry()}
-	s.roots = []*certs.Certificate{s.issue("root", true, 10, nil), s.issue("single signer", false, 11, nil), s.issue(oneOf(s, "root", "other"), true, 12, nil)}
+	s.roots = []*certs.Certificate{
+		s.issue("root", true, 10, nil),
+		s.issue("single signer", false, 11, nil),
+		s.issue(oneOf(s, "root", "other"), true, 12, nil),
+	}
 	for range 5 { // renewals, new keys and cross-certificates
 		s.issue(oneOf(s, "CA 1", "CA 2"), true, oneOf(s, 13, 13, 14), new(oneOf(s, s.cas...)))
 	}
@@ -91,7 +106,10 @@ func (s *sample) anchor(id string, c *certs.Certificate) list.Anchor {
 	a := anchor(id, oneOf(s, append(slices.Repeat([][]byte{c.Raw}, 20), []byte("no certificate"))...))
 	a.Name = oneOf(s, "office 1", "bureau")
 	a.Authority = oneOf(s, append(sampleCodes, sampleCodes[:3]...)...)
-	a.Roles = oneOf(s, a.Roles, a.Roles, []list.Role{list.RoleSealMaker}, []list.Role{list.RoleIssuer, list.RoleTimeStamp})
+	a.Roles = oneOf(s, a.Roles, a.Roles, []list.Role{list.RoleSealMaker}, []list.Role{
+		list.RoleIssuer,
+		list.RoleTimeStamp,
+	})
 	a.CredentialTypes = []string{oneOf(s, sampleTypes...)}
 	a.Formats = someOf(s, "HT1", "OFD")
 	a.Status = oneOf(s, list.Granted, list.Granted, list.Withdrawn)
@@ -106,7 +124,10 @@ func (s *sample) anchor(id string, c *certs.Certificate) list.Anchor {
 		a.Formats = nil
 		a.StatusCoverage = none
 	case c.CA || s.IntN(20) == 0:
-		a.Subjects = someOf(s, append(sampleCodes, c.SubjectDigest().String(), oneOf(s, s.certificates...).SubjectDigest().String())...)
+		a.Subjects = someOf(
+			s,
+			append(sampleCodes, c.SubjectDigest().String(), oneOf(s, s.certificates...).SubjectDigest().String())...,
+		)
 		a.Subjects = slices.Compact(a.Subjects)
 	case s.IntN(5) == 0:
 		a.StatusCoverage = none

@@ -37,12 +37,15 @@ func (l *List) HeartbeatIntervals() (all []HeartbeatInterval) {
 
 // HeartbeatIndex returns the index of an authority's heartbeat interval in s.HeartbeatIntervals.
 func (s *Summary) HeartbeatIndex(authority string) (index int, found bool) {
-	return slices.BinarySearchFunc(s.HeartbeatIntervals, authority, func(p HeartbeatInterval, code string) int { return cmp.Compare(p.Authority, code) })
+	return slices.BinarySearchFunc(s.HeartbeatIntervals, authority, func(p HeartbeatInterval, code string) int {
+		return cmp.Compare(p.Authority, code)
+	})
 }
 
 func (l *List) checkHeartbeatIntervals() error {
 	if n := len(l.HeartbeatIntervals()); n > MaxHeartbeatIntervals {
-		return trust.BadField("anchors", "%d authorities have a heartbeat interval, want at most %d", n, MaxHeartbeatIntervals)
+		return trust.BadField("anchors", "%d authorities have a heartbeat interval, want at most %d",
+			n, MaxHeartbeatIntervals)
 	}
 	return nil
 }

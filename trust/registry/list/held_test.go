@@ -87,7 +87,8 @@ func TestCacheKeepsBusyAnchors(t *testing.T) {
 	for _, a := range all {
 		p.Anchor(a.ID)
 		if p.Anchor(busy.ID) != busy || p.List.Cached() > 8 {
-			t.Fatalf("after %s the busy anchor was parsed again, or %d anchors are kept; want at most 8", a.ID, p.List.Cached())
+			t.Fatalf("after %s the busy anchor was parsed again, or %d anchors are kept; want at most 8",
+				a.ID, p.List.Cached())
 		}
 	}
 }
@@ -99,7 +100,9 @@ func TestFindingsWithoutIndex(t *testing.T) {
 	want := list.Find(s.doc, s.entry, s.roots[1:])
 	short := want.WithoutIndex()
 	got := short.WithIndexOf(&earlier)
-	if !reflect.DeepEqual(got, want) || !reflect.DeepEqual(want.WithIndexOf(&earlier), want) || short.Check(&want) == nil {
+	if !reflect.DeepEqual(got, want) ||
+		!reflect.DeepEqual(want.WithIndexOf(&earlier), want) ||
+		short.Check(&want) == nil {
 		t.Error("WithIndexOf does not reverse WithoutIndex")
 	}
 	want.Outcomes = slices.Clone(want.Outcomes)
@@ -119,7 +122,9 @@ func FuzzFindings(f *testing.F) {
 		found := good
 		found.Outcomes = outcomes
 		h := list.NewIndexed(reading(d.Raw), d.Summary(), &found, roots)
-		for a := range h.Flagged(math.MaxUint16).Or(h.Select(list.ByID("leaf"))).Or(h.Below(root().SameSerial)).Ending(0, math.MaxInt64) {
+		for a := range h.Flagged(math.MaxUint16).Or(
+			h.Select(list.ByID("leaf")),
+		).Or(h.Below(root().SameSerial)).Ending(0, math.MaxInt64) {
 			a.PathAt(&national.Document{}, start+2000*day, true)
 		}
 		h.Evaluated()

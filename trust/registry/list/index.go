@@ -37,7 +37,10 @@ var order = binary.BigEndian
 
 func (r row) appendTo(b []byte) []byte {
 	b = order.AppendUint32(order.AppendUint32(b, uint32(r.From)), uint32(r.To))
-	return order.AppendUint64(order.AppendUint64(order.AppendUint16(b, uint16(r.flags)), uint64(r.since)), uint64(r.notAfter))
+	return order.AppendUint64(
+		order.AppendUint64(order.AppendUint16(b, uint16(r.flags)), uint64(r.since)),
+		uint64(r.notAfter),
+	)
 }
 
 func (x *index) row(at uint32) row {

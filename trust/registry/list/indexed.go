@@ -133,7 +133,9 @@ func (h *Indexed) Evaluated() *Evaluated {
 		h.whole = weak.Make(e)
 	}
 	if h.Damage() != nil {
-		return &Evaluated{Document: &Document{List: List{Province: h.Province, Epoch: h.Epoch, Number: h.Number}, Digest: h.Digest}}
+		return &Evaluated{
+			Document: &Document{List: List{Province: h.Province, Epoch: h.Epoch, Number: h.Number}, Digest: h.Digest},
+		}
 	}
 	return e
 }
@@ -145,7 +147,8 @@ func (h *Indexed) restoreAll() *Evaluated {
 	}
 	d, err := Read(h.Raw())
 	if err == nil && (d.Digest != h.Digest || len(d.List.Anchors) != len(t.Of)) {
-		err = fmt.Errorf("it has digest %s and %d anchors, want %s and %d", d.Digest.Short(), len(d.List.Anchors), h.Digest.Short(), len(t.Of))
+		err = fmt.Errorf("it has digest %s and %d anchors, want %s and %d",
+			d.Digest.Short(), len(d.List.Anchors), h.Digest.Short(), len(t.Of))
 	}
 	h.note(err)
 	if err != nil {
@@ -175,7 +178,10 @@ func (h *Indexed) Raw() []byte {
 // note records the first error of loading. err may be nil.
 func (h *Indexed) note(err error) {
 	if err != nil {
-		h.damage.CompareAndSwap(nil, new(fmt.Errorf("loading the stored trust list %d of %s: %w", h.Number, h.Province, err)))
+		h.damage.CompareAndSwap(
+			nil,
+			new(fmt.Errorf("loading the stored trust list %d of %s: %w", h.Number, h.Province, err)),
+		)
 	}
 }
 

@@ -50,7 +50,8 @@ func newWitnesses(parsed, roots, between []*certs.Certificate, work *budget.Budg
 		return deferrals{}
 	}
 	for _, ca := range cas {
-		if ca.SM2Key() == nil && len(w.lacking[ca.Subject()]) > 1 { // one signature can fit two such keys, and then their order decides
+		// one signature can fit two such keys, and then their order decides
+		if ca.SM2Key() == nil && len(w.lacking[ca.Subject()]) > 1 {
 			delete(w.lacking, ca.Subject())
 		}
 	}
@@ -67,7 +68,10 @@ func (w deferrals) add(path []*certs.Certificate) {
 // canWait reports whether only the signature on c decides about it, and about nothing else.
 func (w deferrals) canWait(c *certs.Certificate) bool {
 	lacking, named := w.lacking[c.Issuer()]
-	return named && len(lacking) == 0 && !c.CA && certs.CheckPath([]*certs.Certificate{c}, certs.PathOptions{}) == nil &&
+	return named &&
+		len(lacking) == 0 &&
+		!c.CA &&
+		certs.CheckPath([]*certs.Certificate{c}, certs.PathOptions{}) == nil &&
 		!slices.ContainsFunc(w.roots, func(root *certs.Certificate) bool { return root.Digest() == c.Digest() })
 }
 

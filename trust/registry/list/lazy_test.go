@@ -113,11 +113,18 @@ func (c comparison) lists() {
 			c.same("PathAt", digests(got.PathAt(n, at, false)), digests(want.PathAt(n, at, false)))
 			c.same("PathAt above", digests(got.PathAt(n, at, true)), digests(want.PathAt(n, at, true)))
 		}
-		cas = append(cas, slices.DeleteFunc(slices.Clone(want.Path), func(c *certs.Certificate) bool { return !c.CA })...)
+		cas = append(cas, slices.DeleteFunc(slices.Clone(want.Path), func(c *certs.Certificate) bool {
+			return !c.CA
+		})...)
 	}
 	for i, want := range c.e.Refused {
 		got, _ := c.p.Refused(&credential.Credential{Anchor: want.ID}, nil)
-		c.same("Refused", []any{got.ID, got.Code, h.Refusals()[i].ID, c.p.Anchor(want.ID)}, []any{want.ID, want.Code, want.ID, nil})
+		c.same("Refused", []any{got.ID, got.Code, h.Refusals()[i].ID, c.p.Anchor(want.ID)}, []any{
+			want.ID,
+			want.Code,
+			want.ID,
+			nil,
+		})
 		if want.Certificate != nil && want.Certificate.CA {
 			cas = append(cas, want.Certificate)
 		}
@@ -138,23 +145,40 @@ func (c comparison) lists() {
 
 func (c comparison) texts() {
 	h := c.p.List
-	for _, text := range slices.Concat(sampleCodes, []string{"", "office 1", "bureau", c.sample.certificates[20].SubjectDigest().String()}) {
-		c.same("Known "+text, idsWhere(slices.Collect(c.p.Known(text)), nil), idsWhere(c.e.Anchors, func(a *list.Anchored) bool {
-			texts := append([]string{a.Authority, a.Name}, a.Subjects...)
-			if a.Covers(a.Certificate) {
-				texts = append(texts, a.Certificate.OrganizationCode(), a.Certificate.SubjectDigest().String())
-			}
-			return a.HasRole(list.RoleIssuer) && text != "" && slices.Contains(texts, text)
-		}))
-		c.same("HasAuthority "+text, c.p.HasAuthority(text), slices.ContainsFunc(c.e.Anchors, func(a *list.Anchored) bool {
-			return a.Authority == text && !a.HasRole(list.RoleCA)
-		}))
-		own := slices.DeleteFunc(slices.Clone(c.doc.List.Anchors), func(a list.Anchor) bool { return a.Authority != text })
+	for _, text := range slices.Concat(sampleCodes, []string{
+		"",
+		"office 1",
+		"bureau",
+		c.sample.certificates[20].SubjectDigest().String(),
+	}) {
+		c.same(
+			"Known "+text,
+			idsWhere(slices.Collect(c.p.Known(text)), nil),
+			idsWhere(c.e.Anchors, func(a *list.Anchored) bool {
+				texts := append([]string{a.Authority, a.Name}, a.Subjects...)
+				if a.Covers(a.Certificate) {
+					texts = append(texts, a.Certificate.OrganizationCode(), a.Certificate.SubjectDigest().String())
+				}
+				return a.HasRole(list.RoleIssuer) && text != "" && slices.Contains(texts, text)
+			}),
+		)
+		c.same(
+			"HasAuthority "+text,
+			c.p.HasAuthority(text),
+			slices.ContainsFunc(c.e.Anchors, func(a *list.Anchored) bool {
+				return a.Authority == text && !a.HasRole(list.RoleCA)
+			}),
+		)
+		own := slices.DeleteFunc(slices.Clone(c.doc.List.Anchors), func(a list.Anchor) bool {
+			return a.Authority != text
+		})
 		c.same("Part "+text, h.Part(text).Anchors, own)
 	}
 	for _, name := range sampleTypes {
 		c.finds("ByType", h.Select(list.ByType(name)), func(a *list.Anchored) bool { return a.IssuesType(name) })
-		first := list.First(h.Select(list.ByCodes(name)).Entries(), func(a *list.Anchor) bool { return a.IssuesCodes(name) })
+		first := list.First(h.Select(list.ByCodes(name)).Entries(), func(a *list.Anchor) bool {
+			return a.IssuesCodes(name)
+		})
 		c.same("ByCodes", first != nil, registry.GrantsCodes(c.doc.List.Anchors, name))
 	}
 }
@@ -167,10 +191,15 @@ func (c comparison) certificates() {
 		c.finds("BySerial or Below", h.Select(list.BySerial(x)).Or(h.Below(x.SameSerial)), func(a *list.Anchored) bool {
 			return slices.ContainsFunc(a.Path, x.SameSerial)
 		})
-		c.same("CAs by name", len(c.p.CAs(x.Subject())) > 0, slices.ContainsFunc(h.CAs(), func(ca *certs.Certificate) bool { return ca.Subject() == x.Subject() }))
+		c.same(
+			"CAs by name",
+			len(c.p.CAs(x.Subject())) > 0,
+			slices.ContainsFunc(h.CAs(), func(ca *certs.Certificate) bool { return ca.Subject() == x.Subject() }),
+		)
 		got := c.p.CRLPartitionOf(x)
 		want := c.partitionOf(partitions, x)
-		if (got == nil) != (want == nil) || (got != nil && (got.Point != want.Point || !slices.Equal(got.Series, want.Series))) {
+		if (got == nil) != (want == nil) ||
+			(got != nil && (got.Point != want.Point || !slices.Equal(got.Series, want.Series))) {
 			c.t.Errorf("%s: CRLPartitionOf(%s) = %v, want %v", c.name, x.SerialText, got, want)
 		}
 		key := x.KeyID()
@@ -201,7 +230,9 @@ func (c comparison) candidates(carried *certs.Certificate, cred *credential.Cred
 // partitionOf is the rule of CRLPartitionOf as a walk over all anchors and partitions.
 func (c comparison) partitionOf(all []*registry.CRLPartition, x *certs.Certificate) *registry.CRLPartition {
 	first := func(wanted func(*registry.CRLPartition) bool) *registry.CRLPartition {
-		return list.First(slices.Values(all), func(p *registry.CRLPartition) bool { return p.CA == x.Issuer() && wanted(p) })
+		return list.First(slices.Values(all), func(p *registry.CRLPartition) bool {
+			return p.CA == x.Issuer() && wanted(p)
+		})
 	}
 	listed := idsWhere(c.e.Anchors, func(a *list.Anchored) bool { return a.Certificate.SameSerial(x) })
 	if len(listed) > 0 {

@@ -137,7 +137,10 @@ func (h *Indexed) authorities() *authorities {
 }
 
 // authorities resolves the numbers of certificates. parse returns the certificate of an anchor.
-func (o *outcomes) authorities(roots []*certs.Certificate, parse func(at uint32) (*certs.Certificate, error)) (_ *authorities, err error) {
+func (o *outcomes) authorities(
+	roots []*certs.Certificate,
+	parse func(at uint32) (*certs.Certificate, error),
+) (_ *authorities, err error) {
 	cas := new(authorities)
 	known := map[uint32]*certs.Certificate{}
 	resolve := func(numbers []uint32) (found []*certs.Certificate) {

@@ -179,7 +179,9 @@ func (o *outcomes) encode() []byte {
 func (o *outcomes) check() error {
 	reasons := o.Refused
 	for at, n := range o.Of {
-		if n < unverified || int(n) >= len(o.Chains) || (n == refused && (len(reasons) == 0 || reasons[0].Anchor != uint32(at))) {
+		if n < unverified ||
+			int(n) >= len(o.Chains) ||
+			(n == refused && (len(reasons) == 0 || reasons[0].Anchor != uint32(at))) {
 			return fmt.Errorf("anchor %d has no outcome", at)
 		}
 		if n == refused {
@@ -195,6 +197,8 @@ func (o *outcomes) check() error {
 
 // refusal returns the reason of a refused anchor.
 func (o *outcomes) refusal(at uint32) refusedOutcome {
-	i, _ := slices.BinarySearchFunc(o.Refused, at, func(r refusedOutcome, at uint32) int { return cmp.Compare(r.Anchor, at) })
+	i, _ := slices.BinarySearchFunc(o.Refused, at, func(r refusedOutcome, at uint32) int {
+		return cmp.Compare(r.Anchor, at)
+	})
 	return o.Refused[i]
 }

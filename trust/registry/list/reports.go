@@ -100,7 +100,9 @@ func (a *Anchored) watched(issued trust.Time) bool {
 func (h *Indexed) Expiring(by trust.Time) (ending []*Anchored) {
 	for a := range h.Flagged(Watched).Ending(math.MinInt64, by) {
 		lasting := h.Select(ByAuthority(a.Authority)).Flagged(Watched).Ending(by, math.MaxInt64)
-		if First(lasting, func(next *Anchored) bool { return next.Authority == a.Authority && a.renewedBy(next) }) == nil {
+		if First(lasting, func(next *Anchored) bool {
+			return next.Authority == a.Authority && a.renewedBy(next)
+		}) == nil {
 			ending = append(ending, a)
 		}
 	}
@@ -110,8 +112,11 @@ func (h *Indexed) Expiring(by trust.Time) (ending []*Anchored) {
 
 // renewedBy reports whether next has a later certificate for the same subject, and every grant of a.
 func (a *Anchored) renewedBy(next *Anchored) bool {
-	return next.Certificate.NotAfter > a.Certificate.NotAfter && next.Certificate.Subject() == a.Certificate.Subject() &&
-		subset(a.Roles, next.Roles) && subset(a.CredentialTypes, next.CredentialTypes) && subset(a.Formats, next.Formats)
+	return next.Certificate.NotAfter > a.Certificate.NotAfter &&
+		next.Certificate.Subject() == a.Certificate.Subject() &&
+		subset(a.Roles, next.Roles) &&
+		subset(a.CredentialTypes, next.CredentialTypes) &&
+		subset(a.Formats, next.Formats)
 }
 
 func subset[T comparable](some, all []T) bool {

@@ -57,7 +57,9 @@ func (a *Anchored) checkRole(role Role) error {
 	if err == nil {
 		err = certs.CheckPath(a.Path, certs.PathOptions{Use: use})
 	}
-	if role == RoleIssuer && a.SingleSigner() && (errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)) {
+	if role == RoleIssuer &&
+		a.SingleSigner() &&
+		(errors.Is(err, certs.ErrKeyUsage) || errors.Is(err, certs.ErrExtendedUsage)) {
 		return nil // a verdict only notes this
 	}
 	return err

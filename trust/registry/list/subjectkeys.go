@@ -36,7 +36,11 @@ func (l *List) CheckKeepsSubjectKeys(prev *List) error {
 	now := l.SubjectKeys()
 	for _, d := range prev.SubjectKeys() {
 		if !slices.Contains(now, d) {
-			return trust.Refuse(trust.WrongSuccession, "subject key %s was removed; move a replaced key to earlierSubjectKeys", d.Short())
+			return trust.Refuse(
+				trust.WrongSuccession,
+				"subject key %s was removed; move a replaced key to earlierSubjectKeys",
+				d.Short(),
+			)
 		}
 	}
 	return nil

@@ -15,7 +15,10 @@ func TestSubjectKeys(t *testing.T) {
 	}{
 		{list.List{}, nil},
 		{list.List{SubjectKeyDigest: trust.Digest{1}}, []trust.Digest{{1}}},
-		{list.List{SubjectKeyDigest: trust.Digest{3}, EarlierSubjectKeys: []trust.Digest{{1}, {2}}}, []trust.Digest{{3}, {2}, {1}}},
+		{
+			list.List{SubjectKeyDigest: trust.Digest{3}, EarlierSubjectKeys: []trust.Digest{{1}, {2}}},
+			[]trust.Digest{{3}, {2}, {1}},
+		},
 	} {
 		earlier := slices.Clone(test.list.EarlierSubjectKeys)
 		got := test.list.SubjectKeys()

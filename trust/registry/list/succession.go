@@ -23,7 +23,13 @@ func (d *Document) CheckSigned(entry *national.Province) error {
 // CheckKeys returns a ThresholdMissed refusal if too few signers of an accepted list are still listed. It ignores the epoch, because
 // the previous epoch's list applies until a new one arrives.
 func (d *Document) CheckKeys(entry *national.Province) error {
-	return national.CheckThreshold(d.envelope, PayloadType, entry.ListKeys, entry.ListThreshold, "the list keys of "+string(entry.Code))
+	return national.CheckThreshold(
+		d.envelope,
+		PayloadType,
+		entry.ListKeys,
+		entry.ListThreshold,
+		"the list keys of "+string(entry.Code),
+	)
 }
 
 // CheckFollows verifies that d may replace prev, the stored list or nil. It also returns nil if d equals prev. It verifies no signature.
@@ -77,8 +83,11 @@ func (d *Document) CheckKeeps(prev *Document) error {
 			return err
 		}
 		if old.StatusSigner == SignerOperator && !operated[old.Authority] {
-			return trust.Refuse(trust.WrongSuccession,
-				"%s: its authority has no anchor with statusSigner operator left; the operator's batches for it would stop counting", old.at())
+			return trust.Refuse(
+				trust.WrongSuccession,
+				"%s: its authority has no anchor with statusSigner operator left; the operator's batches for it would stop counting",
+				old.at(),
+			)
 		}
 	}
 	return nil
@@ -95,7 +104,8 @@ func (a *Anchor) keeps(old *Anchor) error {
 	case a.Authority != old.Authority:
 		return trust.Refuse(trust.WrongSuccession, "%s: another authority", a.at())
 	case len(now) < len(was) || !slices.Equal(now[:last], was[:last]) || now[last].Status != was[last].Status:
-		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s", a.at(), old.Status, old.Since)
+		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s",
+			a.at(), old.Status, old.Since)
 	case !old.CompromisedSince.IsZero() && a.CompromisedSince.IsZero():
 		return trust.Refuse(trust.WrongSuccession, "%s: compromisedSince was removed", a.at())
 	}
@@ -105,7 +115,8 @@ func (a *Anchor) keeps(old *Anchor) error {
 func keepsKeys(at string, old, now []StatusKey) error {
 	for _, k := range old {
 		if !slices.ContainsFunc(now, func(n StatusKey) bool { return n.Key.Equal(k.Key) }) {
-			return trust.Refuse(trust.WrongSuccession, "%s: key %s was removed; set its until instead", at, k.Key.ID().Short())
+			return trust.Refuse(trust.WrongSuccession, "%s: key %s was removed; set its until instead",
+				at, k.Key.ID().Short())
 		}
 	}
 	return nil

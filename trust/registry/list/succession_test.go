@@ -32,7 +32,9 @@ func TestCheckSigned(t *testing.T) {
 		{"unsigned", signed(t, list1()), trust.ThresholdMissed, nil},
 		{"one key under two names", twice(), trust.ThresholdMissed, nil},
 		{"keys of nobody", signed(t, list1(), 5, 6), trust.ThresholdMissed, nil},
-		{"another province's entry", signed(t, list1(), 0, 1), trust.ForeignProvince, func(e *national.Province) { e.Code = "330000" }},
+		{"another province's entry", signed(t, list1(), 0, 1), trust.ForeignProvince, func(e *national.Province) {
+			e.Code = "330000"
+		}},
 		{"a new epoch", signed(t, list1(), 0, 1), trust.WrongEpoch, func(e *national.Province) { e.Epoch = 2 }},
 		{"keys rotated since", signed(t, list1(), 0, 1), trust.ThresholdMissed, func(e *national.Province) {
 			e.ListKeys = []national.Key{must(national.NewKey(key(7), national.RoleList, "310000"))}
@@ -87,7 +89,12 @@ func TestCheckFollows(t *testing.T) {
 		}), trust.Rollback},
 		{"after the largest number", two, change(one, func(l *list.List) { l.Number = 1<<53 - 1 }), trust.Rollback},
 		{"another province's", change(two, func(l *list.List) { l.Province = "330000" }), two, trust.ForeignProvince},
-		{"after an expired list, which still prevents a rollback", one, change(one, func(l *list.List) { l.NextUpdate = l.Issued + 1 }), trust.Rollback},
+		{
+			"after an expired list, which still prevents a rollback",
+			one,
+			change(one, func(l *list.List) { l.NextUpdate = l.Issued + 1 }),
+			trust.Rollback,
+		},
 	} {
 		if err := test.d.CheckFollows(test.prev); codeOf(err) != test.want {
 			t.Errorf("%s: CheckFollows() = %v, want %q", test.name, err, test.want)
@@ -129,20 +136,29 @@ func TestCheckKeeps(t *testing.T) {
 		{"withdrawn", "", func(l *list.List) { withdraw(&l.Anchors[0]) }},
 		{"begin of the present status corrected", "", func(l *list.List) { l.Anchors[0].Since-- }},
 		{"span closed in the past", "", func(l *list.List) {
-			l.Anchors[2].StatusKeys = []list.StatusKey{l.Anchors[2].StatusKeys[0], {Key: key(22).Public(), From: 100, Until: new(uint64(101))}}
+			l.Anchors[2].StatusKeys = []list.StatusKey{
+				l.Anchors[2].StatusKeys[0],
+				{Key: key(22).Public(), From: 100, Until: new(uint64(101))},
+			}
 		}},
 		{"types dropped", "", func(l *list.List) { l.Anchors[0].CredentialTypes = nil }},
 		{"anchor vanishes", trust.WrongSuccession, func(l *list.List) { l.Anchors = l.Anchors[1:] }},
 		{"another certificate", trust.WrongSuccession, func(l *list.List) { l.Anchors[0].Certificate = x.stranger }},
 		{"another authority", trust.WrongSuccession, func(l *list.List) { l.Anchors[0].Authority = "X" }},
-		{"status changed without a history", trust.WrongSuccession, func(l *list.List) { l.Anchors[0].Status = list.Withdrawn }},
+		{"status changed without a history", trust.WrongSuccession, func(l *list.List) {
+			l.Anchors[0].Status = list.Withdrawn
+		}},
 		{"compromise forgotten", trust.WrongSuccession, func(l *list.List) {
 			l.Anchors[1].CompromisedSince = 0
 			l.Anchors[1].LastTrustedIndex = nil
 		}},
-		{"status key vanishes", trust.WrongSuccession, func(l *list.List) { l.Anchors[2].StatusKeys = l.Anchors[2].StatusKeys[1:] }},
+		{"status key vanishes", trust.WrongSuccession, func(l *list.List) {
+			l.Anchors[2].StatusKeys = l.Anchors[2].StatusKeys[1:]
+		}},
 		{"operator key vanishes", trust.WrongSuccession, func(l *list.List) { l.OperatorStatusKeys = nil }},
-		{"what the operator signed would be forgotten", trust.WrongSuccession, func(l *list.List) { l.Anchors[1].StatusSigner = list.SignerSelf }},
+		{"what the operator signed would be forgotten", trust.WrongSuccession, func(l *list.List) {
+			l.Anchors[1].StatusSigner = list.SignerSelf
+		}},
 		{"the authority keeps one anchor that the operator signs for", "", func(l *list.List) {
 			l.Anchors[1].StatusSigner = list.SignerSelf
 			l.Anchors[0].StatusSigner = list.SignerOperator

@@ -72,9 +72,11 @@ func (s *Summary) CheckFollows(prev *Summary) error {
 	case s.Number == prev.Number && s.Digest == prev.Digest:
 		return nil
 	case s.Number == prev.Number:
-		return trust.Refuse(trust.Equivocation, "two trust lists %d of %s: %s and %s", s.Number, s.Province, prev.Digest, s.Digest)
+		return trust.Refuse(trust.Equivocation, "two trust lists %d of %s: %s and %s",
+			s.Number, s.Province, prev.Digest, s.Digest)
 	case s.Number == prev.Number+1 && s.Previous != prev.Digest:
-		return trust.Refuse(trust.WrongSuccession, "previous of trust list %d of %s is %s, want %s", s.Number, s.Province, s.Previous, prev.Digest)
+		return trust.Refuse(trust.WrongSuccession, "previous of trust list %d of %s is %s, want %s",
+			s.Number, s.Province, s.Previous, prev.Digest)
 	case s.Issued < prev.Issued:
 		return trust.Refuse(trust.Rollback, "trust list %d of %s issued %s, before list %d (%s)",
 			s.Number, s.Province, s.Issued, prev.Number, prev.Issued)
@@ -85,7 +87,8 @@ func (s *Summary) CheckFollows(prev *Summary) error {
 // CheckTime is Document.CheckTime.
 func (s *Summary) CheckTime(now trust.Time, skew int) error {
 	if s.Issued > now+trust.Time(skew) {
-		return trust.Refuse(trust.FromFuture, "trust list %d of %s issued %s, more than %d s after %s", s.Number, s.Province, s.Issued, skew, now)
+		return trust.Refuse(trust.FromFuture, "trust list %d of %s issued %s, more than %d s after %s",
+			s.Number, s.Province, s.Issued, skew, now)
 	}
 	return nil
 }

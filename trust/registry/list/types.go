@@ -18,16 +18,18 @@ const MaxBytes = 16 << 20
 
 // A List states which authority of a province may issue which credential type under which certificate.
 type List struct {
-	Version            int            `json:"formatVersion"` // FormatVersion
-	Province           trust.Province `json:"province"`
-	Epoch              uint64         `json:"epoch"`   // of the province's national entry
-	Number             uint64         `json:"version"` // from 1 in each epoch, +1 or more each time
-	Issued             trust.Time     `json:"issued"`
-	NextUpdate         trust.Time     `json:"nextUpdate"`
-	Previous           trust.Digest   `json:"previous,omitzero"` // digest of the list before; absent in the first of an epoch
-	Anchors            []Anchor       `json:"anchors"`           // in ascending order of ID
-	OperatorStatusKeys []StatusKey    `json:"operatorStatusKeys"`
-	SubjectKeyDigest   trust.Digest   `json:"subjectKeyDigest,omitzero"` // SM3 of the province's subject key
+	Version    int            `json:"formatVersion"` // FormatVersion
+	Province   trust.Province `json:"province"`
+	Epoch      uint64         `json:"epoch"`   // of the province's national entry
+	Number     uint64         `json:"version"` // from 1 in each epoch, +1 or more each time
+	Issued     trust.Time     `json:"issued"`
+	NextUpdate trust.Time     `json:"nextUpdate"`
+	// digest of the list before; absent in the first of an epoch
+	Previous trust.Digest `json:"previous,omitzero"`
+	// in ascending order of ID
+	Anchors            []Anchor     `json:"anchors"`
+	OperatorStatusKeys []StatusKey  `json:"operatorStatusKeys"`
+	SubjectKeyDigest   trust.Digest `json:"subjectKeyDigest,omitzero"` // SM3 of the province's subject key
 	// EarlierSubjectKeys are the SM3 of the previous subject keys, oldest first. Subjects derived from them remain in use.
 	EarlierSubjectKeys []trust.Digest  `json:"earlierSubjectKeys,omitempty"`
 	SupplyPoints       []string        `json:"supplyPoints"` // HTTPS addresses, for verifiers
@@ -114,22 +116,27 @@ type Period struct {
 
 // An Anchor grants one certificate some roles for some credential types. Several anchors may share an authority.
 type Anchor struct {
-	ID               string      `json:"id"`        // unique in the list forever, 1–64 of [a-z0-9.-]
-	Name             string      `json:"name"`      // display name
-	Authority        string      `json:"authority"` // 统一社会信用代码
-	Roles            []Role      `json:"roles"`
-	Certificate      []byte      `json:"certificate"` // DER; CA or end entity
-	Subjects         []string    `json:"subjects"`    // CA only: organization codes or hex SM3 of subject names; empty covers nobody
-	CredentialTypes  []string    `json:"credentialTypes"`
-	Formats          []string    `json:"formats"` // "HT1", "OFD", …
-	Status           Status      `json:"status"`
-	Since            trust.Time  `json:"since"`
-	Reason           string      `json:"reason,omitzero"`
-	CompromisedSince trust.Time  `json:"compromisedSince,omitzero"`
-	LastTrustedIndex *uint64     `json:"lastTrustedIndex,omitzero"` // log position; present exactly with CompromisedSince
+	ID        string `json:"id"`        // unique in the list forever, 1–64 of [a-z0-9.-]
+	Name      string `json:"name"`      // display name
+	Authority string `json:"authority"` // 统一社会信用代码
+	Roles     []Role `json:"roles"`
+	// DER; CA or end entity
+	Certificate []byte `json:"certificate"`
+	// CA only: organization codes or hex SM3 of subject names; empty covers nobody
+	Subjects         []string   `json:"subjects"`
+	CredentialTypes  []string   `json:"credentialTypes"`
+	Formats          []string   `json:"formats"` // "HT1", "OFD", …
+	Status           Status     `json:"status"`
+	Since            trust.Time `json:"since"`
+	Reason           string     `json:"reason,omitzero"`
+	CompromisedSince trust.Time `json:"compromisedSince,omitzero"`
+	// log position; present exactly with CompromisedSince
+	LastTrustedIndex *uint64     `json:"lastTrustedIndex,omitzero"`
 	StatusKeys       []StatusKey `json:"statusKeys"`
 	StatusSigner     SignerKind  `json:"statusSigner"`
 	StatusCoverage   Coverage    `json:"statusCoverage"`
-	CRLs             []string    `json:"crls,omitempty"` // addresses from which the province fetches the CRLs of the certificate's CA
-	History          []Period    `json:"history"`        // past statuses, oldest first
+	// addresses from which the province fetches the CRLs of the certificate's CA
+	CRLs []string `json:"crls,omitempty"`
+	// past statuses, oldest first
+	History []Period `json:"history"`
 }

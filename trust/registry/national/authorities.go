@@ -28,8 +28,11 @@ func (p *Province) checkAuthorities() error {
 		_, placed := identifier.Home(example)
 		switch {
 		case !placed || strings.Trim(prefix, characters.Digits+characters.Upper) != "":
-			return trust.BadField(at, "%.40q, want the code of an authority, or its first %d characters or more with * at the end",
-				pattern, shortestAuthorities)
+			return trust.BadField(
+				at,
+				"%.40q, want the code of an authority, or its first %d characters or more with * at the end",
+				pattern, shortestAuthorities,
+			)
 		case seen[pattern]:
 			return trust.BadField(at, "%q appears twice", pattern)
 		}

@@ -13,13 +13,19 @@ import (
 
 // Limits of the catalogue. The country has about 1,000 types.
 const (
-	MaxCatalogue      = 2048      // entries
-	MaxCatalogueBytes = 384 << 10 // of all its texts, so that it never takes the room that an emergency needs in the list
-	MaxTypeNameRunes  = 64        // of a Chinese name, which must fit into the QR code of a receipt
+	// entries
+	MaxCatalogue = 2048
+	// of all its texts, so that it never takes the room that an emergency needs in the list
+	MaxCatalogueBytes = 384 << 10
+	// of a Chinese name, which must fit into the QR code of a receipt
+	MaxTypeNameRunes = 64
 )
 
 // Nationwide lists the ten kinds of credential that 国办发〔2022〕3号 wants recognized everywhere. Several types can be of one kind.
-var Nationwide = [...]string{"出生医学证明", "户口簿", "身份证", "社会保障卡", "学历学位证", "职业资格证", "驾驶证", "结（离）婚证", "不动产权证书", "不动产登记证明"}
+var Nationwide = [...]string{
+	"出生医学证明", "户口簿", "身份证", "社会保障卡", "学历学位证", "职业资格证", "驾驶证", "结（离）婚证",
+	"不动产权证书", "不动产登记证明",
+}
 
 // A CredentialType is an entry of the catalogue.
 type CredentialType struct {
@@ -52,7 +58,11 @@ func (t CredentialType) Check() error {
 	case t.Kind != "" && !slices.Contains(Nationwide[:], t.Kind):
 		return trust.BadField(at+".nationwide", "%.20q, want one of %s", t.Kind, strings.Join(Nationwide[:], " "))
 	}
-	return cmp.Or(checkText(at+".nameZh", t.NameZH, MaxTypeNameRunes), checkText(at+".nameEn", t.NameEN, MaxTextRunes), CheckText(at+".definedBy", t.DefinedBy))
+	return cmp.Or(
+		checkText(at+".nameZh", t.NameZH, MaxTypeNameRunes),
+		checkText(at+".nameEn", t.NameEN, MaxTextRunes),
+		CheckText(at+".definedBy", t.DefinedBy),
+	)
 }
 
 // A Catalogue names credential types, in ascending order of code. It grants nothing, and no result of a verdict depends on it.
@@ -60,7 +70,9 @@ type Catalogue []CredentialType
 
 // Find returns the entry of a code, or the zero entry. It allocates nothing.
 func (c Catalogue) Find(code string) (CredentialType, bool) {
-	at, found := slices.BinarySearchFunc(c, code, func(t CredentialType, code string) int { return strings.Compare(t.Code, code) })
+	at, found := slices.BinarySearchFunc(c, code, func(t CredentialType, code string) int {
+		return strings.Compare(t.Code, code)
+	})
 	if !found {
 		return CredentialType{}, false
 	}
@@ -93,11 +105,16 @@ func (c Catalogue) Resolve(text string) (string, error) {
 	case len(same) == 1:
 		return code, nil
 	case len(same) > 1:
-		return "", fmt.Errorf("several credential types are named %.80q; give the code of one: %s", text, strings.Join(same[:min(len(same), shown)], ", "))
+		return "", fmt.Errorf("several credential types are named %.80q; give the code of one: %s",
+			text, strings.Join(same[:min(len(same), shown)], ", "))
 	case len(similar) > 0:
-		return "", fmt.Errorf("no credential type is named %.80q; did you mean %s?", text, strings.Join(similar[:min(len(similar), shown)], ", "))
+		return "", fmt.Errorf("no credential type is named %.80q; did you mean %s?",
+			text, strings.Join(similar[:min(len(similar), shown)], ", "))
 	}
-	return "", fmt.Errorf("no credential type is named %.80q; give its code, or a name that `hutong national types` lists", text)
+	return "", fmt.Errorf(
+		"no credential type is named %.80q; give its code, or a name that `hutong national types` lists",
+		text,
+	)
 }
 
 // Label returns the Chinese name and the code, such as "机动车驾驶证 (code)", for a person who may have to type the code. It returns only the
@@ -233,16 +250,35 @@ func catalogueDangers(old, new Catalogue) (lines []phrase.Text) {
 		}
 	}
 	if len(closed) > 0 {
-		lines = append(lines, phrase.New("DANGEROUS: these types become sensitive. Offices without the holder's consent or a right that names the type get no answer, unless its province opens it: %s", some(closed)))
+		lines = append(
+			lines,
+			phrase.New(
+				"DANGEROUS: these types become sensitive. Offices without the holder's consent or a right that names the type get no answer, unless its province opens it: %s",
+				some(closed),
+			),
+		)
 	}
 	if len(unmarked) > 0 {
-		lines = append(lines, phrase.New("DANGEROUS: these types stop being sensitive, so each province's own settings apply again: %s", some(unmarked)))
+		lines = append(
+			lines,
+			phrase.New("DANGEROUS: these types stop being sensitive, so each province's own settings apply again: %s",
+				some(unmarked)),
+		)
 	}
 	if len(renamed) > 0 {
-		lines = append(lines, phrase.New("DANGEROUS: every verdict will call these types by another name: %s", some(renamed)))
+		lines = append(
+			lines,
+			phrase.New("DANGEROUS: every verdict will call these types by another name: %s", some(renamed)),
+		)
 	}
 	if len(removed) > 0 {
-		lines = append(lines, phrase.New("DANGEROUS: these types leave the catalogue. Their credentials stay valid, but verdicts may show only a code: %s", some(removed)))
+		lines = append(
+			lines,
+			phrase.New(
+				"DANGEROUS: these types leave the catalogue. Their credentials stay valid, but verdicts may show only a code: %s",
+				some(removed),
+			),
+		)
 	}
 	return lines
 }

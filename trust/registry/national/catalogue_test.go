@@ -27,13 +27,15 @@ func catalogue(n int) (all national.Catalogue) {
 
 func TestCatalogueIsChecked(t *testing.T) {
 	for name, spoil := range map[string]func(*national.Catalogue){
-		"too many":          func(c *national.Catalogue) { *c = catalogue(national.MaxCatalogue + 1) },
-		"out of order":      func(c *national.Catalogue) { slices.Reverse(*c) },
-		"a code twice":      func(c *national.Catalogue) { (*c)[1].Code = (*c)[0].Code },
-		"a pattern":         func(c *national.Catalogue) { (*c)[1].Code = "2*" },
-		"no name":           func(c *national.Catalogue) { (*c)[0].NameZH = "" },
-		"no body":           func(c *national.Catalogue) { (*c)[0].DefinedBy = "" },
-		"a long name":       func(c *national.Catalogue) { (*c)[0].NameZH = strings.Repeat("证", national.MaxTypeNameRunes+1) },
+		"too many":     func(c *national.Catalogue) { *c = catalogue(national.MaxCatalogue + 1) },
+		"out of order": func(c *national.Catalogue) { slices.Reverse(*c) },
+		"a code twice": func(c *national.Catalogue) { (*c)[1].Code = (*c)[0].Code },
+		"a pattern":    func(c *national.Catalogue) { (*c)[1].Code = "2*" },
+		"no name":      func(c *national.Catalogue) { (*c)[0].NameZH = "" },
+		"no body":      func(c *national.Catalogue) { (*c)[0].DefinedBy = "" },
+		"a long name": func(c *national.Catalogue) {
+			(*c)[0].NameZH = strings.Repeat("证", national.MaxTypeNameRunes+1)
+		},
 		"markup":            func(c *national.Catalogue) { (*c)[0].NameEN = "<img src=x>" },
 		"a terminal escape": func(c *national.Catalogue) { (*c)[0].NameZH = "证\x1b[2J" },
 		"a direction mark":  func(c *national.Catalogue) { (*c)[0].DefinedBy = "部\u202e" },
@@ -64,7 +66,8 @@ func TestCatalogueLeavesRoom(t *testing.T) {
 		t.Logf("%d types add %d bytes", n, len(d.Raw)-bare)
 		last := l.Catalogue[n-1]
 		if d.Types().Label(last.Code) != last.NameZH+" ("+last.Code+")" || len(d.Raw) > national.MaxBytes/3 {
-			t.Errorf("%d types: the last is %q in %d bytes, want its name in a third of the limit", n, d.Types().Label(last.Code), len(d.Raw))
+			t.Errorf("%d types: the last is %q in %d bytes, want its name in a third of the limit",
+				n, d.Types().Label(last.Code), len(d.Raw))
 		}
 	}
 }
@@ -101,7 +104,9 @@ func TestPreviewOfTheCatalogue(t *testing.T) {
 
 func TestResolve(t *testing.T) {
 	c := national.Catalogue{
-		{Code: "A", NameZH: "中华人民共和国机动车驾驶证", NameEN: "Driving licence"}, {Code: "B", NameZH: "船员证"}, {Code: "C", NameZH: "船员证"},
+		{Code: "A", NameZH: "中华人民共和国机动车驾驶证", NameEN: "Driving licence"},
+		{Code: "B", NameZH: "船员证"},
+		{Code: "C", NameZH: "船员证"},
 	}
 	for text, want := range map[string]string{
 		"A":               "A",

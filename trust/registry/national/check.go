@@ -33,7 +33,11 @@ const (
 
 // DefaultPolicy returns the defaults: a head every 30 s, stale after 5 min, a grace of 24 h, a clock skew of 60 s and the newest format.
 func DefaultPolicy() Policy {
-	return Policy{Clocks: Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 86400}, Skew: 60, FormatVersion: NewestFormat}
+	return Policy{
+		Clocks:        Clocks{HeadInterval: 30, MaxHeadAge: 300, Grace: 86400},
+		Skew:          60,
+		FormatVersion: NewestFormat,
+	}
 }
 
 // check validates the list, except for the key proofs, and returns its parsed roots.
@@ -200,7 +204,8 @@ func (l *List) checkProofs() error {
 	return l.eachGroup(func(at string, keys []Key, _ int, role Role, code trust.Province) error {
 		for i, k := range keys {
 			if !k.Proves(role, code) {
-				return trust.Refuse(trust.BadSignature, "%s[%d]: key %s is not proved for role %s of %q", at, i, k.Key.ID().Short(), role, code)
+				return trust.Refuse(trust.BadSignature, "%s[%d]: key %s is not proved for role %s of %q",
+					at, i, k.Key.ID().Short(), role, code)
 			}
 		}
 		return nil
@@ -233,7 +238,8 @@ func (s LogState) Check(at string) error {
 	case s.Root.IsZero():
 		return trust.BadField(at+".root", "is zero")
 	case s.Size == 0 && s.Root != emptyRoot:
-		return trust.Inconsistent(at, "root %s with size 0, want %s, the SM3 of the empty string", s.Root.Short(), emptyRoot.Short())
+		return trust.Inconsistent(at, "root %s with size 0, want %s, the SM3 of the empty string",
+			s.Root.Short(), emptyRoot.Short())
 	case s.Size > 0 && s.Root == emptyRoot:
 		return trust.Inconsistent(at, "the root of an empty log with size %d", s.Size)
 	}

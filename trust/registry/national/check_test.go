@@ -82,7 +82,9 @@ func TestListsThatArePermitted(t *testing.T) {
 			p(l, "310000").NameZH = "\U000323b0\U00033479\U0003fffd县"
 		}},
 		// An old node must be able to learn that a newer version is in force.
-		{"a format version that no program knows yet", func(l *national.List) { l.Policy.FormatVersion = national.NewestFormat + 1 }},
+		{"a format version that no program knows yet", func(l *national.List) {
+			l.Policy.FormatVersion = national.NewestFormat + 1
+		}},
 		{"the longest name", func(l *national.List) { l.Operator = strings.Repeat("国", national.MaxTextRunes) }},
 	} {
 		l := list1()
@@ -110,14 +112,20 @@ func TestListsThatAreRefused(t *testing.T) {
 			l.Sequence = 1 << 53
 			l.Previous = trust.Digest{1}
 		}},
-		{"first list with a previous", contradiction, "previous", func(l *national.List) { l.Previous = trust.Digest{1} }},
+		{"first list with a previous", contradiction, "previous", func(l *national.List) {
+			l.Previous = trust.Digest{1}
+		}},
 		{"later list without one", contradiction, "previous", func(l *national.List) { l.Sequence = 2 }},
 		{"no issue time", malformed, "issued", func(l *national.List) { l.Issued = 0 }},
 		{"ends as it is issued", contradiction, "nextUpdate", func(l *national.List) { l.NextUpdate = l.Issued }},
 		{"no operator", malformed, "operator", func(l *national.List) { l.Operator = "" }},
-		{"name too long", malformed, "operator", func(l *national.List) { l.Operator = strings.Repeat("国", national.MaxTextRunes+1) }},
+		{"name too long", malformed, "operator", func(l *national.List) {
+			l.Operator = strings.Repeat("国", national.MaxTextRunes+1)
+		}},
 		{"line break in a name", malformed, "nameEn", func(l *national.List) { p(l, "310000").NameEN = "Shang\nhai" }},
-		{"direction mark in a name", malformed, "nameZh", func(l *national.List) { p(l, "310000").NameZH = "上\u202e海" }},
+		{"direction mark in a name", malformed, "nameZh", func(l *national.List) {
+			p(l, "310000").NameZH = "上\u202e海"
+		}},
 		{"space at the end of a name", malformed, "nameZh", func(l *national.List) { p(l, "310000").NameZH = "上海 " }},
 		{"reason too long", malformed, "reason", func(l *national.List) {
 			p(l, "310000").Reason = strings.Repeat("x", national.MaxReasonRunes+1)
@@ -144,11 +152,18 @@ func TestListsThatAreRefused(t *testing.T) {
 			p(l, "310000").ListKeys[0] = proved(0, national.RoleList, "310000")
 		}},
 		{"an empty array of retired keys", malformed, "retiredHeadKeys", retire()},
-		{"too many retired keys", malformed, "retiredHeadKeys", retire(slices.Repeat([]int{40}, national.MaxRetiredKeys+1)...)},
+		{
+			"too many retired keys",
+			malformed,
+			"retiredHeadKeys",
+			retire(slices.Repeat([]int{40}, national.MaxRetiredKeys+1)...),
+		},
 		{"a key retired twice", contradiction, "retiredHeadKeys[1]", retire(40, 40)},
 		{"a retired key that is a head key", contradiction, "retiredHeadKeys[0]", retire(12)},
 		{"a retired key that is the coordinator's", contradiction, "retiredHeadKeys[0]", retire(0)},
-		{"key without its holder's proof", trust.BadSignature, "keys[0]", func(l *national.List) { l.Keys[0].Proof = l.Keys[1].Proof }},
+		{"key without its holder's proof", trust.BadSignature, "keys[0]", func(l *national.List) {
+			l.Keys[0].Proof = l.Keys[1].Proof
+		}},
 		{"empty proof", trust.BadSignature, "keys[0]", func(l *national.List) { l.Keys[0].Proof = nil }},
 		{"key proved for another province", trust.BadSignature, "headKeys[0]", func(l *national.List) {
 			p(l, "310000").HeadKeys = []national.Key{proved(40, national.RoleHead, "330000")}
@@ -156,19 +171,25 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"key proved for another role", trust.BadSignature, "headKeys[0]", func(l *national.List) {
 			p(l, "310000").HeadKeys = []national.Key{proved(40, national.RoleList, "310000")}
 		}},
-		{"list threshold that cannot be met", contradiction, "listKeys", func(l *national.List) { p(l, "310000").ListThreshold = 3 }},
+		{"list threshold that cannot be met", contradiction, "listKeys", func(l *national.List) {
+			p(l, "310000").ListThreshold = 3
+		}},
 		{"no list key", malformed, "listKeys", func(l *national.List) { p(l, "310000").ListKeys = nil }},
 		{"no head key", malformed, "headKeys", func(l *national.List) { p(l, "310000").HeadKeys = nil }},
 
 		{"root that is no certificate", malformed, "roots[0]", func(l *national.List) { l.Roots[0] = []byte{0x30, 0} }},
 		{"root twice", malformed, "roots[1]", func(l *national.List) { l.Roots = append(l.Roots, l.Roots[0]) }},
-		{"too many roots", malformed, "roots", func(l *national.List) { l.Roots = make([][]byte, national.MaxRoots+1) }},
+		{"too many roots", malformed, "roots", func(l *national.List) {
+			l.Roots = make([][]byte, national.MaxRoots+1)
+		}},
 		{"provinces without roots", contradiction, "roots", func(l *national.List) { l.Roots = nil }},
 
 		{"unordered provinces", malformed, "province 310000", func(l *national.List) {
 			l.Provinces[0], l.Provinces[1] = l.Provinces[1], l.Provinces[0]
 		}},
-		{"a province twice", malformed, "province 310000", func(l *national.List) { l.Provinces[1] = province("310000", 50) }},
+		{"a province twice", malformed, "province 310000", func(l *national.List) {
+			l.Provinces[1] = province("310000", 50)
+		}},
 		{"too many provinces", malformed, "provinces", func(l *national.List) {
 			l.Provinces = nil
 			for i := range national.MaxProvinces + 1 {
@@ -187,7 +208,10 @@ func TestListsThatAreRefused(t *testing.T) {
 		}},
 		{"history newest first", contradiction, "since", func(l *national.List) {
 			e := p(l, "310000")
-			e.History = []national.Period{{Status: national.Suspended, Since: e.Since - 1}, {Status: national.Admitted, Since: e.Since - 2}}
+			e.History = []national.Period{
+				{Status: national.Suspended, Since: e.Since - 1},
+				{Status: national.Admitted, Since: e.Since - 2},
+			}
 		}},
 		{"unknown status in the history", malformed, "status", func(l *national.List) {
 			e := p(l, "310000")
@@ -212,24 +236,34 @@ func TestListsThatAreRefused(t *testing.T) {
 			withdraw(p(l, "330000"), start)
 			p(l, "330000").LastHead.Digest = trust.Digest{}
 		}},
-		{"withdrawn in the future", contradiction, "withdrawn since", func(l *national.List) { withdraw(p(l, "330000"), start+1) }},
+		{"withdrawn in the future", contradiction, "withdrawn since", func(l *national.List) {
+			withdraw(p(l, "330000"), start+1)
+		}},
 
 		{"epoch 0", malformed, "epoch", func(l *national.List) { p(l, "310000").Epoch = 0 }},
-		{"later epoch without logState", contradiction, "logState", func(l *national.List) { p(l, "310000").Epoch = 2 }},
+		{"later epoch without logState", contradiction, "logState", func(l *national.List) {
+			p(l, "310000").Epoch = 2
+		}},
 		{"root of an empty log that is not the SM3 of nothing", contradiction, "logState", func(l *national.List) {
 			p(l, "310000").LogState = &national.LogState{Root: trust.Digest{1}}
 		}},
 		{"root of nothing for a log of some", contradiction, "logState", func(l *national.List) {
 			p(l, "310000").LogState = &national.LogState{Size: 1, Root: sm3.Sum()}
 		}},
-		{"no root", malformed, "logState", func(l *national.List) { p(l, "310000").LogState = &national.LogState{Size: 1} }},
+		{"no root", malformed, "logState", func(l *national.List) {
+			p(l, "310000").LogState = &national.LogState{Size: 1}
+		}},
 
-		{"peer in two provinces", contradiction, "peers", func(l *national.List) { p(l, "330000").Peers = p(l, "310000").Peers }},
+		{"peer in two provinces", contradiction, "peers", func(l *national.List) {
+			p(l, "330000").Peers = p(l, "310000").Peers
+		}},
 		{"peer twice", malformed, "peers[1]", func(l *national.List) {
 			e := p(l, "310000")
 			e.Peers = append(e.Peers, e.Peers[0])
 		}},
-		{"peer id with other characters", malformed, "peers[0].id", func(l *national.List) { p(l, "310000").Peers[0].ID = "12D3/KooW" }},
+		{"peer id with other characters", malformed, "peers[0].id", func(l *national.List) {
+			p(l, "310000").Peers[0].ID = "12D3/KooW"
+		}},
 		{"too many peers", malformed, "peers", func(l *national.List) {
 			e := p(l, "310000")
 			e.Peers = nil
@@ -240,51 +274,89 @@ func TestListsThatAreRefused(t *testing.T) {
 		{"address too long", malformed, "addrs[0]", func(l *national.List) {
 			p(l, "310000").Peers[0].Addrs = []string{"/dns4/" + strings.Repeat("a", national.MaxAddressBytes)}
 		}},
-		{"address that is none", malformed, "addrs[0]", func(l *national.List) { p(l, "310000").Peers[0].Addrs = []string{"node.example:4001"} }},
+		{"address that is none", malformed, "addrs[0]", func(l *national.List) {
+			p(l, "310000").Peers[0].Addrs = []string{"node.example:4001"}
+		}},
 		{"address with a peer id", malformed, "addrs[0]", func(l *national.List) {
 			p(l, "310000").Peers[0].Addrs = []string{"/ip4/10.0.0.1/tcp/4001/p2p/12D3KooWX"}
 		}},
 
-		{"unknown algorithm", malformed, "algorithms", func(l *national.List) { p(l, "820000").Algorithms = []string{"RS1"} }},
+		{"unknown algorithm", malformed, "algorithms", func(l *national.List) {
+			p(l, "820000").Algorithms = []string{"RS1"}
+		}},
 		{"no algorithm", malformed, "algorithms", func(l *national.List) { p(l, "820000").Algorithms = nil }},
-		{"an algorithm twice", malformed, "algorithms", func(l *national.List) { p(l, "820000").Algorithms = []string{"SM2", "SM2"} }},
-		{"star inside a pattern", malformed, "types", func(l *national.List) { p(l, "310000").Types = []string{"11*01"} }},
+		{"an algorithm twice", malformed, "algorithms", func(l *national.List) {
+			p(l, "820000").Algorithms = []string{"SM2", "SM2"}
+		}},
+		{"star inside a pattern", malformed, "types", func(l *national.List) {
+			p(l, "310000").Types = []string{"11*01"}
+		}},
 		{"two stars", malformed, "types", func(l *national.List) { p(l, "310000").Types = []string{"11**"} }},
 		{"empty pattern", malformed, "types", func(l *national.List) { p(l, "310000").Types = []string{""} }},
 		{"pattern twice", malformed, "types", func(l *national.List) { p(l, "310000").Types = []string{"11*", "11*"} }},
 
-		{"authorities of several regions", malformed, "authorities", func(l *national.List) { p(l, "310000").Authorities = []string{"11*"} }},
-		{"authority without a place", malformed, "authorities", func(l *national.List) { p(l, "310000").Authorities = []string{"11990000MB0000000A"} }},
-		{"authority in lower case", malformed, "authorities", func(l *national.List) { p(l, "310000").Authorities = []string{"11330000mb0000000a"} }},
-		{"authority twice", malformed, "authorities", func(l *national.List) { p(l, "310000").Authorities = []string{"330000", "330000"} }},
-		{"authorities, none", malformed, "authorities", func(l *national.List) { p(l, "310000").Authorities = []string{} }},
+		{"authorities of several regions", malformed, "authorities", func(l *national.List) {
+			p(l, "310000").Authorities = []string{"11*"}
+		}},
+		{"authority without a place", malformed, "authorities", func(l *national.List) {
+			p(l, "310000").Authorities = []string{"11990000MB0000000A"}
+		}},
+		{"authority in lower case", malformed, "authorities", func(l *national.List) {
+			p(l, "310000").Authorities = []string{"11330000mb0000000a"}
+		}},
+		{"authority twice", malformed, "authorities", func(l *national.List) {
+			p(l, "310000").Authorities = []string{"330000", "330000"}
+		}},
+		{"authorities, none", malformed, "authorities", func(l *national.List) {
+			p(l, "310000").Authorities = []string{}
+		}},
 
 		{"API without an address", malformed, "310000.api.urls", api(nil)},
-		{"API with too many addresses", malformed, "api.urls", api(nil, slices.Repeat([]string{"https://a"}, national.MaxPeers+1)...)},
+		{
+			"API with too many addresses",
+			malformed,
+			"api.urls",
+			api(nil, slices.Repeat([]string{"https://a"}, national.MaxPeers+1)...),
+		},
 		{"API of another scheme", malformed, "api.urls", api(nil, "file://a")},
 		{"API without a host", malformed, "api.urls", api(nil, "https://")},
 		{"API with a path", malformed, "api.urls", api(nil, "https://a/v1")},
 		{"API with a user", malformed, "api.urls", api(nil, "https://a@b")},
 		{"API with two hosts in one address", malformed, "api.urls", api(nil, "https://a,b")},
 		{"API outside ASCII", malformed, "api.urls", api(nil, "https://上海")},
-		{"API with a long address", malformed, "api.urls", api(nil, "https://"+strings.Repeat("a", national.MaxAddressBytes))},
+		{
+			"API with a long address",
+			malformed,
+			"api.urls",
+			api(nil, "https://"+strings.Repeat("a", national.MaxAddressBytes)),
+		},
 		{"API with CAs, none", malformed, "api.cas", api([][]byte{}, "https://a")},
 		{"API with an empty CA", malformed, "api.cas", api([][]byte{{}}, "https://a")},
 		{"API with a large CA", malformed, "api.cas", api([][]byte{make([]byte, 4097)}, "https://a")},
 		{"API with too many CAs", malformed, "api.cas", api(slices.Repeat([][]byte{{1}}, 17), "https://a")},
-		{"empty CA certificate", malformed, "caCertificate", func(l *national.List) { p(l, "310000").CACertificate = []byte{} }},
-		{"large CA certificate", malformed, "caCertificate", func(l *national.List) { p(l, "310000").CACertificate = make([]byte, 4097) }},
+		{"empty CA certificate", malformed, "caCertificate", func(l *national.List) {
+			p(l, "310000").CACertificate = []byte{}
+		}},
+		{"large CA certificate", malformed, "caCertificate", func(l *national.List) {
+			p(l, "310000").CACertificate = make([]byte, 4097)
+		}},
 		{"CA certificate beside a CA key", contradiction, "caKey and caCertificate", func(l *national.List) {
 			e := p(l, "310000")
 			e.CACertificate = []byte{1}
 			e.CAKey = proved(99, national.RoleHead, "310000").Key
 		}},
 
-		{"policy without a format version", malformed, "policy.formatVersion", func(l *national.List) { l.Policy.FormatVersion = 0 }},
-		{"policy of a format version beyond reason", malformed, "policy.formatVersion", func(l *national.List) { l.Policy.FormatVersion = 1001 }},
+		{"policy without a format version", malformed, "policy.formatVersion", func(l *national.List) {
+			l.Policy.FormatVersion = 0
+		}},
+		{"policy of a format version beyond reason", malformed, "policy.formatVersion", func(l *national.List) {
+			l.Policy.FormatVersion = 1001
+		}},
 		{"no skew", malformed, "policy.skew", func(l *national.List) { l.Policy.Skew = 0 }},
 		{"no head interval", malformed, "headInterval", func(l *national.List) { l.Policy.Clocks.HeadInterval = 0 }},
-		{"heads that are stale before the next", contradiction, "maxHeadAge", func(l *national.List) { l.Policy.Clocks.MaxHeadAge = 30 }},
+		{"heads that are stale before the next", contradiction, "maxHeadAge", func(l *national.List) {
+			l.Policy.Clocks.MaxHeadAge = 30
+		}},
 		{"grace of years", malformed, "grace", func(l *national.List) { l.Policy.Clocks.Grace = 1 << 40 }},
 		{"clocks of a province", contradiction, "310000.clocks", func(l *national.List) {
 			p(l, "310000").Clocks = &national.Clocks{HeadInterval: 2, MaxHeadAge: 2}

@@ -11,7 +11,9 @@ import (
 // Overlapping returns the other members that have a start which overlaps this one (see pattern.Overlap). pattern.Ministries stands for
 // OutsideCodes too.
 func (l *List) Overlapping(member trust.Province, start string) (rivals []trust.Province) {
-	if slices.ContainsFunc(l.OutsideCodes, func(o pattern.Outside) bool { return pattern.Overlap(o.Pattern.Start, start) }) {
+	if slices.ContainsFunc(l.OutsideCodes, func(o pattern.Outside) bool {
+		return pattern.Overlap(o.Pattern.Start, start)
+	}) {
 		rivals = append(rivals, pattern.Ministries)
 	}
 	for i := range l.Provinces {
@@ -28,7 +30,11 @@ func (l *List) Overlapping(member trust.Province, start string) (rivals []trust.
 func codeDangers(old, new *Document) (lines []phrase.Text) {
 	passes := func(member trust.Province, start string) {
 		for _, rival := range new.Overlapping(member, start) {
-			lines = append(lines, phrase.New("DANGEROUS: %s no longer claims %s, so %s may be sent them", member, pattern.DescribeStart(start), rival))
+			lines = append(
+				lines,
+				phrase.New("DANGEROUS: %s no longer claims %s, so %s may be sent them",
+					member, pattern.DescribeStart(start), rival),
+			)
 		}
 	}
 	for i := range new.Provinces {
@@ -42,12 +48,25 @@ func codeDangers(old, new *Document) (lines []phrase.Text) {
 				continue
 			}
 			if g.Kind == pattern.Live || g.Start == "" {
-				lines = append(lines, phrase.New("DANGEROUS: %s will be sent %s from every counter. Whoever has a live code can pass for its holder",
-					p.Code, pattern.DescribeStart(g.Start)))
+				lines = append(
+					lines,
+					phrase.New(
+						"DANGEROUS: %s will be sent %s from every counter. Whoever has a live code can pass for its holder",
+						p.Code,
+						pattern.DescribeStart(g.Start),
+					),
+				)
 			}
 			for _, rival := range new.Overlapping(p.Code, g.Start) {
-				lines = append(lines, phrase.New("DANGEROUS: %s competes with %s for %s. The longer start wins; between equal ones the clerk chooses",
-					p.Code, rival, pattern.DescribeStart(g.Start)))
+				lines = append(
+					lines,
+					phrase.New(
+						"DANGEROUS: %s competes with %s for %s. The longer start wins; between equal ones the clerk chooses",
+						p.Code,
+						rival,
+						pattern.DescribeStart(g.Start),
+					),
+				)
 			}
 		}
 		for _, g := range had {

@@ -44,22 +44,40 @@ func (p *Province) checkCompromiseFollows(old *Province) error {
 	was := old.Compromised
 	is := p.Compromised
 	kept := func(stolen Key) bool {
-		return slices.ContainsFunc(slices.Concat(p.ListKeys, p.HeadKeys), func(k Key) bool { return k.Key.Equal(stolen.Key) }) ||
+		return slices.ContainsFunc(slices.Concat(p.ListKeys, p.HeadKeys), func(k Key) bool {
+			return k.Key.Equal(stolen.Key)
+		}) ||
 			slices.ContainsFunc(p.RetiredHeadKeys, func(k RetiredKey) bool { return k.Key.Equal(stolen.Key) })
 	}
 	switch {
 	case !equal(was, is) && (!p.InCompromisedEpoch() || p.Epoch != old.Epoch):
-		return trust.Refuse(trust.WrongSuccession, "%s: compromised may change only to a head of epoch %d, and not together with the epoch", p.at(), old.Epoch)
+		return trust.Refuse(
+			trust.WrongSuccession,
+			"%s: compromised may change only to a head of epoch %d, and not together with the epoch",
+			p.at(), old.Epoch,
+		)
 	case !old.InCompromisedEpoch():
 		return nil
 	case *is != *was && is.Head.Sequence >= was.Head.Sequence:
-		return trust.Refuse(trust.WrongSuccession, "%s: the last head that counts is %d; only an earlier one may replace it", p.at(), was.Head.Sequence)
+		return trust.Refuse(
+			trust.WrongSuccession,
+			"%s: the last head that counts is %d; only an earlier one may replace it",
+			p.at(), was.Head.Sequence,
+		)
 	case p.Epoch == old.Epoch:
 		return nil
 	case !equal(p.LogState, &was.Log):
-		return trust.Refuse(trust.WrongSuccession, "%s: the epoch after a compromise must begin with the pinned log: %s", p.at(), logLine(&was.Log))
+		return trust.Refuse(
+			trust.WrongSuccession,
+			"%s: the epoch after a compromise must begin with the pinned log: %s",
+			p.at(), logLine(&was.Log),
+		)
 	case slices.ContainsFunc(slices.Concat(old.ListKeys, old.HeadKeys), kept):
-		return trust.Refuse(trust.WrongSuccession, "%s: the epoch after a compromise must replace all list keys and head keys", p.at())
+		return trust.Refuse(
+			trust.WrongSuccession,
+			"%s: the epoch after a compromise must replace all list keys and head keys",
+			p.at(),
+		)
 	}
 	return nil
 }

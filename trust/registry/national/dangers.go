@@ -19,7 +19,11 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 	for _, crl := range old.RevokedCertificates {
 		for _, was := range crl.Entries {
 			if is, listed := new.revoked[certs.NameOf(crl.Issuer)][was.Serial]; !listed || is.Worse(was) != is {
-				lines = append(lines, phrase.New("DANGEROUS: this revocation ends or becomes milder: %s", revocationLine(crl.Issuer, was)))
+				lines = append(
+					lines,
+					phrase.New("DANGEROUS: this revocation ends or becomes milder: %s",
+						revocationLine(crl.Issuer, was)),
+				)
 			}
 		}
 	}
@@ -31,21 +35,49 @@ func DangerousChanges(old, new *Document) (lines []phrase.Text) {
 			}
 		}
 		if harsher > 0 {
-			lines = append(lines, phrase.New("DANGEROUS: new or stricter revocations by the root %s: %d. Credentials below these certificates can become invalid in every province",
-				certs.NameText(crl.Issuer), harsher))
+			lines = append(
+				lines,
+				phrase.New(
+					"DANGEROUS: new or stricter revocations by the root %s: %d. Credentials below these certificates can become invalid in every province",
+					certs.NameText(crl.Issuer),
+					harsher,
+				),
+			)
 		}
 	}
 	for _, root := range without(new.Roots, old.Roots) {
 		if !root.CA {
-			lines = append(lines, phrase.New("DANGEROUS: provinces may list the single signer %s, valid from %s to %s, for which no root vouches. Compare its SM3 fingerprint with the owner's: %s",
-				root.SubjectText, root.NotBefore, root.NotAfter, root.Digest()))
+			lines = append(
+				lines,
+				phrase.New(
+					"DANGEROUS: provinces may list the single signer %s, valid from %s to %s, for which no root vouches. Compare its SM3 fingerprint with the owner's: %s",
+					root.SubjectText,
+					root.NotBefore,
+					root.NotAfter,
+					root.Digest(),
+				),
+			)
 			continue
 		}
-		lines = append(lines, phrase.New("DANGEROUS: every province will trust the new root %s, valid from %s to %s. Compare its SM3 fingerprint with the owner's: %s",
-			root.SubjectText, root.NotBefore, root.NotAfter, root.Digest()))
+		lines = append(
+			lines,
+			phrase.New(
+				"DANGEROUS: every province will trust the new root %s, valid from %s to %s. Compare its SM3 fingerprint with the owner's: %s",
+				root.SubjectText,
+				root.NotBefore,
+				root.NotAfter,
+				root.Digest(),
+			),
+		)
 	}
 	for _, root := range without(old.Roots, new.Roots) {
-		lines = append(lines, phrase.New("DANGEROUS: the root %s is removed. No credential that depends on it stays valid, in any province", root.SubjectText))
+		lines = append(
+			lines,
+			phrase.New(
+				"DANGEROUS: the root %s is removed. No credential that depends on it stays valid, in any province",
+				root.SubjectText,
+			),
+		)
 	}
 	return lines
 }
@@ -64,7 +96,10 @@ func revocationLine(issuer []byte, r Revocation) phrase.Text {
 func (c *changes) revoked(old, new []RootCRL) {
 	lines := func(all []RootCRL) (crls, entries []phrase.Text) {
 		for _, crl := range all {
-			crls = append(crls, phrase.New("%s, series %s, of %s", certs.NameText(crl.Issuer), crl.Series.Short(), crl.ThisUpdate))
+			crls = append(
+				crls,
+				phrase.New("%s, series %s, of %s", certs.NameText(crl.Issuer), crl.Series.Short(), crl.ThisUpdate),
+			)
 			for _, r := range crl.Entries {
 				entries = append(entries, revocationLine(crl.Issuer, r))
 			}

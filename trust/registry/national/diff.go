@@ -28,7 +28,11 @@ func Diff(old, new *List) []phrase.Text {
 	c.value("threshold", ofKeys(old.Threshold, old.Keys), ofKeys(new.Threshold, new.Keys))
 	c.roots(old.Roots, new.Roots)
 	c.revoked(old.RevokedCertificates, new.RevokedCertificates)
-	c.clocks([...]string{"policy head interval (s)", "policy max head age (s)", "policy grace (s)"}, &old.Policy.Clocks, &new.Policy.Clocks)
+	c.clocks(
+		[...]string{"policy head interval (s)", "policy max head age (s)", "policy grace (s)"},
+		&old.Policy.Clocks,
+		&new.Policy.Clocks,
+	)
 	c.value("policy skew (s)", old.Policy.Skew, new.Policy.Skew)
 	c.value("policy format version", old.Policy.FormatVersion, new.Policy.FormatVersion)
 	c.add(phrase.SetChanges("code of a ministry", pattern.Lines(old.OutsideCodes), pattern.Lines(new.OutsideCodes))...)
@@ -179,7 +183,13 @@ func statusLine(p *Province) phrase.Text {
 func endedLines(p *Province) (lines []phrase.Text) {
 	periods := p.periods()
 	for i, ended := range p.History {
-		lines = append(lines, phrase.New("%s from %s to %s", phrase.Word(ended.Status), ended.Since, periods[i+1].Since).Note(ended.Reason))
+		lines = append(
+			lines,
+			phrase.New(
+				"%s from %s to %s",
+				phrase.Word(ended.Status), ended.Since, periods[i+1].Since,
+			).Note(ended.Reason),
+		)
 	}
 	return lines
 }
@@ -204,7 +214,8 @@ func compromiseLine(c *Compromise) phrase.Text {
 	if c == nil {
 		return phrase.Text{}
 	}
-	return phrase.New("head %d of epoch %d (%s), trust list %s, %d leaves", c.Head.Sequence, c.Head.Epoch, c.Head.Digest, c.TrustList, c.Log.Size)
+	return phrase.New("head %d of epoch %d (%s), trust list %s, %d leaves",
+		c.Head.Sequence, c.Head.Epoch, c.Head.Digest, c.TrustList, c.Log.Size)
 }
 
 func logLine(s *LogState) phrase.Text {

@@ -118,5 +118,7 @@ const TrialRootName = "试用根证书"
 // HasTrialRoot reports whether the list has a root that the coordinator made for itself. 电子签名法 demands a licensed CA, so such a root
 // serves only for trials.
 func (d *Document) HasTrialRoot() bool {
-	return slices.ContainsFunc(d.Roots, func(c *certs.Certificate) bool { return strings.Contains(c.CommonName(), TrialRootName) })
+	return slices.ContainsFunc(d.Roots, func(c *certs.Certificate) bool {
+		return strings.Contains(c.CommonName(), TrialRootName)
+	})
 }

@@ -47,7 +47,12 @@ func proved(n int, role national.Role, code trust.Province) national.Key {
 }
 
 var rootDER = sync.OnceValue(func() []byte {
-	return must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "test root", CA: true, NotBefore: start - 1000*day, NotAfter: start + 9000*day}, key(99)))
+	return must(certs.SelfSigned(rand.Reader, certs.Template{
+		CommonName: "test root",
+		CA:         true,
+		NotBefore:  start - 1000*day,
+		NotAfter:   start + 9000*day,
+	}, key(99)))
 })
 
 // province returns an admitted province whose list keys are keys n and n+1 (threshold 2), whose head key is n+2.

@@ -60,7 +60,8 @@ func (p *Province) checkStatus(issued trust.Time) error {
 	for i, period := range periods {
 		switch {
 		case period.Status != Admitted && period.Status != Suspended && period.Status != Withdrawn:
-			return trust.BadField(p.at(), "status %.20q, want %s, %s or %s", period.Status, Admitted, Suspended, Withdrawn)
+			return trust.BadField(p.at(), "status %.20q, want %s, %s or %s",
+				period.Status, Admitted, Suspended, Withdrawn)
 		case period.Status == Withdrawn && i < len(periods)-1:
 			return trust.Inconsistent(p.at()+".history", "contains a withdrawal, but a withdrawal is permanent")
 		case period.Since <= last:
@@ -77,7 +78,11 @@ func (p *Province) checkStatus(issued trust.Time) error {
 	case !withdrawn && p.LastHead != nil:
 		return trust.Inconsistent(p.at(), "has lastHead and is %s", p.Status)
 	case withdrawn && p.Since > issued:
-		return trust.Inconsistent(p.at(), "withdrawn since %s, after the list was issued (%s): its last head cannot be known", p.Since, issued)
+		return trust.Inconsistent(
+			p.at(),
+			"withdrawn since %s, after the list was issued (%s): its last head cannot be known",
+			p.Since, issued,
+		)
 	}
 	return nil
 }

@@ -38,10 +38,13 @@ func TestMayGrant(t *testing.T) {
 
 func TestStatusAt(t *testing.T) {
 	e := national.Province{
-		History: []national.Period{{Status: national.Admitted, Since: 100}, {Status: national.Suspended, Since: 200, Reason: "audit"}},
-		Status:  national.Admitted,
-		Since:   300,
-		Reason:  "audit ended",
+		History: []national.Period{
+			{Status: national.Admitted, Since: 100},
+			{Status: national.Suspended, Since: 200, Reason: "audit"},
+		},
+		Status: national.Admitted,
+		Since:  300,
+		Reason: "audit ended",
 	}
 	for _, test := range []struct {
 		at     trust.Time
@@ -55,7 +58,8 @@ func TestStatusAt(t *testing.T) {
 	} {
 		status, since, reason := e.StatusAt(test.at)
 		if status != test.status || since != test.since || reason != test.reason {
-			t.Errorf("StatusAt(%d) = %q, %d, %q, want %q, %d, %q", test.at, status, since, reason, test.status, test.since, test.reason)
+			t.Errorf("StatusAt(%d) = %q, %d, %q, want %q, %d, %q",
+				test.at, status, since, reason, test.status, test.since, test.reason)
 		}
 	}
 	if got := e.Joined(); got != 100 {

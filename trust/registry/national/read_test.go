@@ -15,7 +15,11 @@ import (
 )
 
 func endEntity() []byte {
-	return must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "no CA", NotBefore: start, NotAfter: start + day}, key(98)))
+	return must(certs.SelfSigned(rand.Reader, certs.Template{
+		CommonName: "no CA",
+		NotBefore:  start,
+		NotAfter:   start + day,
+	}, key(98)))
 }
 
 func payloadOf(l *national.List) string { return string(must(l.Payload())) }
@@ -100,7 +104,8 @@ func TestReadCopiesInput(t *testing.T) {
 	d := must(national.Read(raw))
 	clear(raw)
 	if err := d.CheckPinned(d.Digest); err != nil || len(d.Raw) == 0 || d.Raw[0] != '{' {
-		t.Errorf("after the caller's bytes changed CheckPinned() = %v and Raw starts with %q, want nil and {", err, d.Raw[0])
+		t.Errorf("after the caller's bytes changed CheckPinned() = %v and Raw starts with %q, want nil and {",
+			err, d.Raw[0])
 	}
 }
 
@@ -149,8 +154,13 @@ func TestKeyProofMessage(t *testing.T) {
 		code trust.Province
 		ok   bool
 	}{
-		{national.RoleNational, "", true}, {national.RoleList, "310000", true}, {national.RoleHead, "820000", true},
-		{national.RoleNational, "310000", false}, {national.RoleHead, "", false}, {national.RoleList, "31", false}, {"admin", "310000", false},
+		{national.RoleNational, "", true},
+		{national.RoleList, "310000", true},
+		{national.RoleHead, "820000", true},
+		{national.RoleNational, "310000", false},
+		{national.RoleHead, "", false},
+		{national.RoleList, "31", false},
+		{"admin", "310000", false},
 	} {
 		k, err := national.NewKey(key(0), test.role, test.code)
 		if (err == nil) != test.ok || (err == nil && !k.Proves(test.role, test.code)) {
@@ -209,7 +219,9 @@ func FuzzPayload(f *testing.F) {
 
 // Those who sign the list learn that a new root is a single signer.
 func TestSingleSignerAmongRoots(t *testing.T) {
-	lines := national.DangerousChanges(nil, &national.Document{Roots: []*certs.Certificate{must(certs.Parse(endEntity()))}})
+	lines := national.DangerousChanges(nil, &national.Document{
+		Roots: []*certs.Certificate{must(certs.Parse(endEntity()))},
+	})
 	if len(lines) != 1 || !strings.Contains(lines[0].Format, "single signer") {
 		t.Errorf("Dangers() = %v, want one line about a single signer", lines)
 	}

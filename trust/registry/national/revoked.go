@@ -87,7 +87,8 @@ func (d *Document) Replaced(c *certs.Certificate) bool {
 func (d *Document) CheckNotRevoked(path []*certs.Certificate, at trust.Time) error {
 	for _, c := range path {
 		if r, listed := d.Revocation(c); listed && (r.Since <= at || r.Reason.MayBeTheft()) {
-			return trust.Refuse(trust.NotChained, "the national list revokes %q since %s: %s", c.SubjectText, r.Since, r.Reason)
+			return trust.Refuse(trust.NotChained, "the national list revokes %q since %s: %s",
+				c.SubjectText, r.Since, r.Reason)
 		}
 	}
 	return nil
@@ -95,7 +96,8 @@ func (d *Document) CheckNotRevoked(path []*certs.Certificate, at trust.Time) err
 
 func (l *List) checkRevoked() error {
 	if len(l.RevokedCertificates) > MaxRootCRLs {
-		return trust.BadField("revokedCertificates", "%d entries, want at most %d", len(l.RevokedCertificates), MaxRootCRLs)
+		return trust.BadField("revokedCertificates", "%d entries, want at most %d",
+			len(l.RevokedCertificates), MaxRootCRLs)
 	}
 	total := 0
 	seen := map[trust.Digest]bool{}
@@ -122,9 +124,14 @@ func (crl *RootCRL) checkEntries(at string) error {
 	for i, r := range crl.Entries {
 		switch {
 		case !validSerial(r.Serial):
-			return trust.BadField(at, "serial %.70q, want the shortest form of an INTEGER of at most %d bytes, in lower-case hexadecimal", r.Serial, maxSerialBytes)
+			return trust.BadField(
+				at,
+				"serial %.70q, want the shortest form of an INTEGER of at most %d bytes, in lower-case hexadecimal",
+				r.Serial, maxSerialBytes,
+			)
 		case i > 0 && crl.Entries[i-1].Serial >= r.Serial:
-			return trust.BadField(at, "serial %s follows %s, want unique ascending serials", r.Serial, crl.Entries[i-1].Serial)
+			return trust.BadField(at, "serial %s follows %s, want unique ascending serials",
+				r.Serial, crl.Entries[i-1].Serial)
 		case r.Since > crl.ThisUpdate:
 			return trust.Inconsistent(at, "serial %s since %s, want not after thisUpdate", r.Serial, r.Since)
 		case r.Reason == certs.RemoveFromCRL:

@@ -19,7 +19,10 @@ func revoking() *national.List {
 		Issuer:     must(certs.Parse(rootDER())).RawSubject,
 		Series:     trust.Digest{1},
 		ThisUpdate: start,
-		Entries:    []national.Revocation{{Serial: "0080", Since: start - day, Reason: certs.CACompromise}, {Serial: "7f", Since: start, Reason: certs.CertificateHold}},
+		Entries: []national.Revocation{
+			{Serial: "0080", Since: start - day, Reason: certs.CACompromise},
+			{Serial: "7f", Since: start, Reason: certs.CertificateHold},
+		},
 	}}
 	return l
 }
@@ -34,8 +37,17 @@ func TestRevokedCertificatesAreStrict(t *testing.T) {
 		t.Fatalf("Read() = %v, want nil", err)
 	}
 	for _, change := range [][2]string{
-		{`"7f"`, `"7F"`}, {`"7f"`, `"007f"`}, {`"7f"`, `"ff80"`}, {`"7f"`, `"7"`}, {`"0080"`, `""`}, {`"7f"`, `"0080"`}, {`"0080"`, `"80"`},
-		{`"certificateHold"`, `"removeFromCRL"`}, {`"certificateHold"`, `"hold"`}, {`"certificateHold"`, `6`}, {`,"reason":"certificateHold"`, ``},
+		{`"7f"`, `"7F"`},
+		{`"7f"`, `"007f"`},
+		{`"7f"`, `"ff80"`},
+		{`"7f"`, `"7"`},
+		{`"0080"`, `""`},
+		{`"7f"`, `"0080"`},
+		{`"0080"`, `"80"`},
+		{`"certificateHold"`, `"removeFromCRL"`},
+		{`"certificateHold"`, `"hold"`},
+		{`"certificateHold"`, `6`},
+		{`,"reason":"certificateHold"`, ``},
 		{`"thisUpdate":"2026-11-22`, `"thisUpdate":"2026-11-21`},
 	} {
 		code := codeOf(read(strings.Replace(payload, change[0], change[1], 1)))
@@ -50,7 +62,11 @@ func TestMostRevocationsLeaveRoom(t *testing.T) {
 	crl := &l.RevokedCertificates[0]
 	crl.Entries = nil
 	for i := range national.MaxRevocations + 1 {
-		crl.Entries = append(crl.Entries, national.Revocation{Serial: fmt.Sprintf("7f%038x", i), Since: start, Reason: certs.CessationOfOperation})
+		crl.Entries = append(crl.Entries, national.Revocation{
+			Serial: fmt.Sprintf("7f%038x", i),
+			Since:  start,
+			Reason: certs.CessationOfOperation,
+		})
 	}
 	if _, err := l.Sign(); codeOf(err) != trust.Malformed {
 		t.Errorf("Sign(one too many) = %v, want %s", err, trust.Malformed)

@@ -50,7 +50,8 @@ func (d *Document) CheckSignedAfter(prev *Document) error {
 // Contradicts reports whether d and held belong to different chains: d has held's number and another digest, or the next number and
 // another predecessor. It verifies no signatures.
 func (d *Document) Contradicts(held *Document) bool {
-	return (d.Sequence == held.Sequence && d.Digest != held.Digest) || (d.Sequence == held.Sequence+1 && d.Previous != held.Digest)
+	return (d.Sequence == held.Sequence && d.Digest != held.Digest) ||
+		(d.Sequence == held.Sequence+1 && d.Previous != held.Digest)
 }
 
 // CheckContinues is CheckFollows without the signature checks. Use it only if a trusted party has already made them.
@@ -68,7 +69,8 @@ func (d *Document) checkNumber(prev *Document) error {
 	case d.Sequence < prev.Sequence:
 		return trust.Refuse(trust.Rollback, "national list %d, below %d", d.Sequence, prev.Sequence)
 	case d.Sequence > prev.Sequence+1:
-		return trust.Refuse(trust.Incomplete, "national list %d does not follow %d: the lists between are needed", d.Sequence, prev.Sequence)
+		return trust.Refuse(trust.Incomplete, "national list %d does not follow %d: the lists between are needed",
+			d.Sequence, prev.Sequence)
 	}
 	return nil
 }
@@ -78,10 +80,13 @@ func (d *Document) checkContent(prev *Document) error {
 	case d.Sequence == prev.Sequence:
 		return trust.Refuse(trust.Equivocation, "two national lists %d: %s and %s", d.Sequence, prev.Digest, d.Digest)
 	case d.Previous != prev.Digest:
-		return trust.Refuse(trust.WrongSuccession, "previous of national list %d is %s, want %s", d.Sequence, d.Previous, prev.Digest)
+		return trust.Refuse(trust.WrongSuccession, "previous of national list %d is %s, want %s",
+			d.Sequence, d.Previous, prev.Digest)
 	case d.Issued < prev.Issued:
-		return trust.Refuse(trust.Rollback, "national list %d issued %s, before list %d (%s)", d.Sequence, d.Issued, prev.Sequence, prev.Issued)
-	case d.Policy.FormatVersion < prev.Policy.FormatVersion: // data written under the newer rules may break the older ones
+		return trust.Refuse(trust.Rollback, "national list %d issued %s, before list %d (%s)",
+			d.Sequence, d.Issued, prev.Sequence, prev.Issued)
+	case d.Policy.FormatVersion < prev.Policy.FormatVersion:
+		// data written under the newer rules may break the older ones
 		return trust.Refuse(trust.Rollback, "policy.formatVersion %d of national list %d, below %d",
 			d.Policy.FormatVersion, d.Sequence, prev.Policy.FormatVersion)
 	}
@@ -89,7 +94,11 @@ func (d *Document) checkContent(prev *Document) error {
 		old := &prev.Provinces[i]
 		entry, ok := d.Province(old.Code)
 		if !ok {
-			return trust.Refuse(trust.WrongSuccession, "%s was removed from national list %d; withdraw the province instead", old.Code, d.Sequence)
+			return trust.Refuse(
+				trust.WrongSuccession,
+				"%s was removed from national list %d; withdraw the province instead",
+				old.Code, d.Sequence,
+			)
 		}
 		if err := entry.checkFollows(old); err != nil {
 			return err
@@ -104,9 +113,11 @@ func (p *Province) checkFollows(old *Province) error {
 	now := p.periods()
 	switch {
 	case old.Status == Withdrawn && p.Status != Withdrawn:
-		return trust.Refuse(trust.WrongSuccession, "%s was withdrawn and is %s; a withdrawal is permanent", p.at(), p.Status)
+		return trust.Refuse(trust.WrongSuccession, "%s was withdrawn and is %s; a withdrawal is permanent",
+			p.at(), p.Status)
 	case len(now) < len(was) || !slices.Equal(now[:len(was)], was):
-		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s", p.at(), old.Status, old.Since)
+		return trust.Refuse(trust.WrongSuccession, "%s: history does not continue %s since %s",
+			p.at(), old.Status, old.Since)
 	case p.Epoch < old.Epoch:
 		return trust.Refuse(trust.Rollback, "%s: epoch %d, below %d", p.at(), p.Epoch, old.Epoch)
 	case p.Epoch == old.Epoch && !equal(p.LogState, old.LogState):
@@ -128,7 +139,8 @@ func equal[T comparable](a, b *T) bool {
 // accepted.
 func (d *Document) CheckTime(now trust.Time, skew int) error {
 	if d.Issued > now+trust.Time(skew) {
-		return trust.Refuse(trust.FromFuture, "national list %d issued %s, more than %d s after %s", d.Sequence, d.Issued, skew, now)
+		return trust.Refuse(trust.FromFuture, "national list %d issued %s, more than %d s after %s",
+			d.Sequence, d.Issued, skew, now)
 	}
 	return nil
 }

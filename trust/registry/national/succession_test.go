@@ -61,8 +61,12 @@ func TestSuccession(t *testing.T) {
 		{"keys rotated, only the new sign", trust.ThresholdMissed, []int{5, 6}, rotate},
 		{"keys rotated, only the old sign", trust.ThresholdMissed, []int{0, 1}, rotate},
 		{"keys rotated, one of each", trust.ThresholdMissed, []int{0, 5}, rotate},
-		{"threshold lowered, the old one not met", trust.ThresholdMissed, []int{0}, func(l *national.List) { l.Threshold = 1 }},
-		{"threshold raised, the new one not met", trust.ThresholdMissed, []int{0, 1}, func(l *national.List) { l.Threshold = 3 }},
+		{"threshold lowered, the old one not met", trust.ThresholdMissed, []int{0}, func(l *national.List) {
+			l.Threshold = 1
+		}},
+		{"threshold raised, the new one not met", trust.ThresholdMissed, []int{0, 1}, func(l *national.List) {
+			l.Threshold = 3
+		}},
 		{"unsigned", trust.ThresholdMissed, nil, func(l *national.List) {}},
 		{"one signature", trust.ThresholdMissed, []int{2}, func(l *national.List) {}},
 		{"signed by a province", trust.ThresholdMissed, []int{0, 10, 12}, func(l *national.List) {}},
@@ -74,7 +78,9 @@ func TestSuccession(t *testing.T) {
 		{"province joins", "", []int{0, 1}, func(l *national.List) {
 			l.Provinces = append(l.Provinces[:2:2], province("440000", 60), l.Provinces[2])
 		}},
-		{"province vanishes", trust.WrongSuccession, []int{0, 1}, func(l *national.List) { l.Provinces = l.Provinces[:2] }},
+		{"province vanishes", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
+			l.Provinces = l.Provinces[:2]
+		}},
 		{"suspended", "", []int{0, 1}, func(l *national.List) { suspend(p(l, "310000")) }},
 		{"suspended and back", "", []int{0, 1}, func(l *national.List) {
 			e := p(l, "310000")
@@ -89,11 +95,18 @@ func TestSuccession(t *testing.T) {
 			p(l, "310000").Since = start
 		}},
 		{"since rewritten", trust.WrongSuccession, []int{0, 1}, func(l *national.List) { p(l, "310000").Since++ }},
-		{"reason rewritten", trust.WrongSuccession, []int{0, 1}, func(l *national.List) { p(l, "310000").Reason = "other" }},
-		{"history rewritten", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
-			p(l, "330000").History = []national.Period{{Status: national.Suspended, Since: p(l, "330000").History[0].Since}}
+		{"reason rewritten", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
+			p(l, "310000").Reason = "other"
 		}},
-		{"history dropped", trust.WrongSuccession, []int{0, 1}, func(l *national.List) { p(l, "330000").History = nil }},
+		{"history rewritten", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
+			p(l, "330000").History = []national.Period{{
+				Status: national.Suspended,
+				Since:  p(l, "330000").History[0].Since,
+			}}
+		}},
+		{"history dropped", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
+			p(l, "330000").History = nil
+		}},
 		{"withdrawn and back", trust.WrongSuccession, []int{0, 1}, func(l *national.List) {
 			e := p(l, "330000")
 			*e = province("330000", 20)
@@ -182,7 +195,11 @@ func TestSignaturesThatDoNotCount(t *testing.T) {
 		{"two keys and a stranger", []dsse.Signature{sign(50), sign(0), sign(1)}, ""},
 		{"one key twice", []dsse.Signature{sign(0), sign(0)}, trust.ThresholdMissed},
 		{"one key under two names", []dsse.Signature{sign(0), renamed(sign(0), id1)}, trust.ThresholdMissed},
-		{"key id in capitals", []dsse.Signature{sign(0), renamed(sign(1), strings.ToUpper(id1))}, trust.ThresholdMissed},
+		{
+			"key id in capitals",
+			[]dsse.Signature{sign(0), renamed(sign(1), strings.ToUpper(id1))},
+			trust.ThresholdMissed,
+		},
 		{"no key id", []dsse.Signature{sign(0), renamed(sign(1), "")}, trust.ThresholdMissed},
 		{"a signature that does not verify", []dsse.Signature{sign(0), damaged}, trust.ThresholdMissed},
 		{"signatures of another list", other, trust.ThresholdMissed},

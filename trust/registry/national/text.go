@@ -75,7 +75,11 @@ func CheckPeers(at string, peers []Peer) error {
 		}
 		for j, addr := range peer.Addrs {
 			if !validAddress(addr) {
-				return trust.BadField(fmt.Sprintf("%s.addrs[%d]", here, j), "%.60q, want a multiaddress of at most %d bytes", addr, MaxAddressBytes)
+				return trust.BadField(
+					fmt.Sprintf("%s.addrs[%d]", here, j),
+					"%.60q, want a multiaddress of at most %d bytes",
+					addr, MaxAddressBytes,
+				)
 			}
 		}
 	}

@@ -17,21 +17,29 @@ const MaxBytes = 2 << 20
 
 // A List names the members of the federation and their keys. One list is in force at a time (see CheckFollows).
 type List struct {
-	Version    int          `json:"formatVersion"` // FormatVersion
-	Sequence   uint64       `json:"sequence"`      // from 1, +1 each time
-	Issued     trust.Time   `json:"issued"`
-	NextUpdate trust.Time   `json:"nextUpdate"`        // after it the list counts as stale
-	Previous   trust.Digest `json:"previous,omitzero"` // digest of the payload of Sequence − 1; absent in number 1
-	Operator   string       `json:"operator"`          // display name of the publisher
-	Keys       []Key        `json:"keys"`              // the coordinator's keys, role RoleNational
-	Threshold  int          `json:"threshold"`         // how many of Keys must sign
-	Roots      [][]byte     `json:"roots"`             // DER of the root CAs, and of single signers, which certify nobody
-	Provinces  []Province   `json:"provinces"`         // in ascending order of Code
-	Policy     Policy       `json:"policy"`
+	Version  int        `json:"formatVersion"` // FormatVersion
+	Sequence uint64     `json:"sequence"`      // from 1, +1 each time
+	Issued   trust.Time `json:"issued"`
+	// after it the list counts as stale
+	NextUpdate trust.Time `json:"nextUpdate"`
+	// digest of the payload of Sequence − 1; absent in number 1
+	Previous trust.Digest `json:"previous,omitzero"`
+	// display name of the publisher
+	Operator string `json:"operator"`
+	// the coordinator's keys, role RoleNational
+	Keys []Key `json:"keys"`
+	// how many of Keys must sign
+	Threshold int `json:"threshold"`
+	// DER of the root CAs, and of single signers, which certify nobody
+	Roots [][]byte `json:"roots"`
+	// in ascending order of Code
+	Provinces []Province `json:"provinces"`
+	Policy    Policy     `json:"policy"`
 
 	RevokedCertificates []RootCRL `json:"revokedCertificates,omitempty"` // what the roots have revoked
 
-	OutsideCodes []pattern.Outside `json:"outsideCodes,omitempty"` // codes of ministries that have not joined, in ascending order of id
+	// codes of ministries that have not joined, in ascending order of id
+	OutsideCodes []pattern.Outside `json:"outsideCodes,omitempty"`
 
 	Catalogue Catalogue `json:"catalogue,omitempty"` // the names of credential types
 
@@ -80,26 +88,39 @@ type Period struct {
 
 // A Province is one member's entry.
 type Province struct {
-	Code            trust.Province `json:"code"`
-	NameZH          string         `json:"nameZh"`
-	NameEN          string         `json:"nameEn"`
-	Status          Status         `json:"status"`
-	Since           trust.Time     `json:"since"`
-	Reason          string         `json:"reason,omitzero"`
-	History         []Period       `json:"history"`              // past statuses, oldest first
-	LastHead        *HeadRef       `json:"lastHead,omitzero"`    // present exactly when withdrawn
-	Compromised     *Compromise    `json:"compromised,omitzero"` // the latest theft of its keys; it stays in later epochs
-	ListKeys        []Key          `json:"listKeys"`             // role RoleList
-	ListThreshold   int            `json:"listThreshold"`
-	HeadKeys        []Key          `json:"headKeys"`                 // role RoleHead
-	RetiredHeadKeys []RetiredKey   `json:"retiredHeadKeys,omitzero"` // for receipts only; nil if there are none
-	Epoch           uint64         `json:"epoch"`                    // only increases; a new epoch resets all numbers of the province
-	LogState        *LogState      `json:"logState,omitzero"`        // at the start of the epoch
-	Peers           []Peer         `json:"peers"`                    // entry peers
-	Algorithms      []string       `json:"algorithms"`               // SM2; RS256 for sealed documents
-	Types           []string       `json:"types"`                    // patterns of credential types: exact, or a prefix ending in *
-	Authorities     []string       `json:"authorities,omitzero"`     // outside issuers that it may list: exact codes, or prefixes ending in *
-	Clocks          *Clocks        `json:"clocks,omitzero"`          // instead of the policy's
+	Code   trust.Province `json:"code"`
+	NameZH string         `json:"nameZh"`
+	NameEN string         `json:"nameEn"`
+	Status Status         `json:"status"`
+	Since  trust.Time     `json:"since"`
+	Reason string         `json:"reason,omitzero"`
+	// past statuses, oldest first
+	History []Period `json:"history"`
+	// present exactly when withdrawn
+	LastHead *HeadRef `json:"lastHead,omitzero"`
+	// the latest theft of its keys; it stays in later epochs
+	Compromised *Compromise `json:"compromised,omitzero"`
+	// role RoleList
+	ListKeys      []Key `json:"listKeys"`
+	ListThreshold int   `json:"listThreshold"`
+	// role RoleHead
+	HeadKeys []Key `json:"headKeys"`
+	// for receipts only; nil if there are none
+	RetiredHeadKeys []RetiredKey `json:"retiredHeadKeys,omitzero"`
+	// only increases; a new epoch resets all numbers of the province
+	Epoch uint64 `json:"epoch"`
+	// at the start of the epoch
+	LogState *LogState `json:"logState,omitzero"`
+	// entry peers
+	Peers []Peer `json:"peers"`
+	// SM2; RS256 for sealed documents
+	Algorithms []string `json:"algorithms"`
+	// patterns of credential types: exact, or a prefix ending in *
+	Types []string `json:"types"`
+	// outside issuers that it may list: exact codes, or prefixes ending in *
+	Authorities []string `json:"authorities,omitzero"`
+	// instead of the policy's
+	Clocks *Clocks `json:"clocks,omitzero"`
 	// CAKey certifies the TLCP pairs of its nodes, and nothing else, if the coordinator has no root under which to certify that key.
 	CAKey *sm2sig.PublicKey `json:"caKey,omitzero"`
 	// CACertificate is the DER of its CA's certificate under the coordinator's own root. Only the province's key directory uses it.

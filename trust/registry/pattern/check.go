@@ -79,8 +79,11 @@ func (p Pattern) Check(at string) error {
 	case len(p.End) > MaxEnd || !ASCII.spells(p.End):
 		return trust.BadField(at+".end", "want at most %d visible ASCII characters", MaxEnd)
 	case p.MinLength < shortest || p.MaxLength < p.MinLength || p.MaxLength > longest:
-		return trust.Inconsistent(at, "lengths %d to %d, want a range within %d to %d bytes, which count start and end too",
-			p.MinLength, p.MaxLength, shortest, longest)
+		return trust.Inconsistent(
+			at,
+			"lengths %d to %d, want a range within %d to %d bytes, which count start and end too",
+			p.MinLength, p.MaxLength, shortest, longest,
+		)
 	}
 	return nil
 }
@@ -111,7 +114,10 @@ func checkStart(at, start string) error {
 	case !isAddress && (strings.HasPrefix("https://", lower) || strings.HasPrefix("http://", lower)),
 		isAddress && !(closed && characters.Only(scheme, characters.Lower, MaxStart) &&
 			characters.Only(host, characters.Digits+characters.Lower+".-:", MaxStart)):
-		return trust.BadField(at, "want an address in lower case up to the / after its host at least, such as https://s.sh.gov.cn/")
+		return trust.BadField(
+			at,
+			"want an address in lower case up to the / after its host at least, such as https://s.sh.gov.cn/",
+		)
 	}
 	return nil
 }

@@ -33,7 +33,8 @@ func (g Grant) Describe() phrase.Text {
 
 // Describe returns all of p, for a signer.
 func (p Pattern) Describe() phrase.Text {
-	text := phrase.New("%s (%s): %s, %d to %d bytes, alphabet %s", p.ID, p.Name, Grant{p.Start, p.Kind}.Describe(), p.MinLength, p.MaxLength, p.Alphabet)
+	text := phrase.New("%s (%s): %s, %d to %d bytes, alphabet %s",
+		p.ID, p.Name, Grant{p.Start, p.Kind}.Describe(), p.MinLength, p.MaxLength, p.Alphabet)
 	if p.End != "" {
 		text = phrase.New("%s, ending with %s", text, p.End)
 	}

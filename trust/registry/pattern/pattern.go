@@ -108,7 +108,8 @@ func (p *Pattern) CheckGranted(grants []Grant) error {
 		case g.Kind == Live || p.Kind == Printed:
 			return nil
 		default:
-			return trust.Refuse(trust.OverClaim, "code %s is live, but the start %q is granted only for printed codes", p.ID, p.Start)
+			return trust.Refuse(trust.OverClaim, "code %s is live, but the start %q is granted only for printed codes",
+				p.ID, p.Start)
 		}
 	}
 	return trust.Refuse(trust.OverClaim, "code %s: the national list does not grant the start %q", p.ID, p.Start)

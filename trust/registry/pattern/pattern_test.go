@@ -7,7 +7,15 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/pattern"
 )
 
-var app = pattern.Pattern{ID: "app", Name: "随申码", Start: "https://a.example/", MinLength: 24, MaxLength: 200, Alphabet: pattern.ASCII, Kind: pattern.Live}
+var app = pattern.Pattern{
+	ID:        "app",
+	Name:      "随申码",
+	Start:     "https://a.example/",
+	MinLength: 24,
+	MaxLength: 200,
+	Alphabet:  pattern.ASCII,
+	Kind:      pattern.Live,
+}
 
 func TestCheck(t *testing.T) {
 	if err := pattern.CheckPatterns("codes", []pattern.Pattern{app}); err != nil {
@@ -37,7 +45,10 @@ func TestCheck(t *testing.T) {
 			t.Errorf("%s: Check = nil, want a refusal", name)
 		}
 	}
-	for _, start := range []string{"https://a.example", "https://", "https:/", "HTTP", "https://A.example/", "https://u@a.example/", "https://а.example/", "HT1:", "ht1:x", `{"a"`, "ab"} {
+	for _, start := range []string{
+		"https://a.example", "https://", "https:/", "HTTP", "https://A.example/", "https://u@a.example/",
+		"https://а.example/", "HT1:", "ht1:x", `{"a"`, "ab",
+	} {
 		if (pattern.Grant{Start: start, Kind: pattern.Live}).Check("grant") == nil {
 			t.Errorf("Check of the start %q = nil, want a refusal", start)
 		}
@@ -51,14 +62,32 @@ func TestCheck(t *testing.T) {
 
 // rivals has an honest member, and one that claims all that a list can.
 var rivals = pattern.Set{Members: []pattern.Member{
-	{Province: "310000", Serves: true, Grants: []pattern.Grant{{Start: app.Start, Kind: pattern.Live}}, Patterns: []pattern.Pattern{app}},
+	{
+		Province: "310000",
+		Serves:   true,
+		Grants:   []pattern.Grant{{Start: app.Start, Kind: pattern.Live}},
+		Patterns: []pattern.Pattern{app},
+	},
 	{
 		Province: "330000",
 		Serves:   true,
 		Grants:   []pattern.Grant{{Kind: pattern.Live}},
 		Patterns: []pattern.Pattern{
-			{ID: "any", MinLength: pattern.MinCode, MaxLength: pattern.MaxBare, Alphabet: pattern.Text, Kind: pattern.Live},
-			{ID: "taken", Start: app.Start + "1", MinLength: 20, MaxLength: 200, Alphabet: pattern.Bytes, Kind: pattern.Live},
+			{
+				ID:        "any",
+				MinLength: pattern.MinCode,
+				MaxLength: pattern.MaxBare,
+				Alphabet:  pattern.Text,
+				Kind:      pattern.Live,
+			},
+			{
+				ID:        "taken",
+				Start:     app.Start + "1",
+				MinLength: 20,
+				MaxLength: 200,
+				Alphabet:  pattern.Bytes,
+				Kind:      pattern.Live,
+			},
 		},
 	},
 }}

@@ -95,7 +95,9 @@ func (s Set) Recognize(code string) Recognition {
 	for _, c := range found { // a printed pattern may have replaced several
 		r.add(c)
 	}
-	slices.SortStableFunc(r.Candidates, func(a, b Candidate) int { return strings.Compare(string(a.Province), string(b.Province)) })
+	slices.SortStableFunc(r.Candidates, func(a, b Candidate) int {
+		return strings.Compare(string(a.Province), string(b.Province))
+	})
 	return r
 }
 
@@ -116,16 +118,28 @@ func (s Set) claims() []claim {
 			before := len(all)
 			for _, p := range m.Patterns {
 				if p.Start == g.Start && p.CheckGranted(m.Grants) == nil {
-					all = append(all, claim{Candidate: Candidate{Province: m.Province, Pattern: p, Served: m.Serves}, shaped: true})
+					all = append(all, claim{
+						Candidate: Candidate{Province: m.Province, Pattern: p, Served: m.Serves},
+						shaped:    true,
+					})
 				}
 			}
-			all = append(all, claim{Candidate: Candidate{Province: m.Province, Pattern: Pattern{Start: g.Start, Kind: g.Kind}}, silent: len(all) == before})
+			all = append(all, claim{
+				Candidate: Candidate{Province: m.Province, Pattern: Pattern{Start: g.Start, Kind: g.Kind}},
+				silent:    len(all) == before,
+			})
 		}
 	}
 	for _, o := range s.Outside {
 		all = append(all,
 			claim{Candidate: Candidate{Province: Ministries, Pattern: o.Pattern, App: o.App}, shaped: true},
-			claim{Candidate: Candidate{Province: Ministries, Pattern: Pattern{Start: o.Pattern.Start, Kind: o.Pattern.Kind}, App: o.App}})
+			claim{
+				Candidate: Candidate{
+					Province: Ministries,
+					Pattern:  Pattern{Start: o.Pattern.Start, Kind: o.Pattern.Kind},
+					App:      o.App,
+				},
+			})
 	}
 	return all
 }
@@ -136,7 +150,9 @@ func longestStart(all []claim, code string) (start string, claimed bool) {
 	address := hasAddress(code)
 	for _, c := range all {
 		s := c.Pattern.Start
-		if (!claimed || len(s) > len(start)) && strings.HasPrefix(code, s) && (distinctive(s) || (!address && c.fits(code))) {
+		if (!claimed || len(s) > len(start)) &&
+			strings.HasPrefix(code, s) &&
+			(distinctive(s) || (!address && c.fits(code))) {
 			start = s
 			claimed = true
 		}
@@ -153,12 +169,14 @@ func runTogether(all []claim, code, start string) bool {
 		if rest = rest[len(start):]; strings.Contains(rest, "http://") || strings.Contains(rest, "https://") {
 			return true
 		}
-	case strings.HasPrefix(rest, "http") && hasAddress(code): // an unknown address, or a known one that the keyboard has changed
+	case strings.HasPrefix(rest, "http") && hasAddress(code):
+		// an unknown address, or a known one that the keyboard has changed
 		return false
 	}
 	return slices.ContainsFunc(all, func(c claim) bool {
 		s := c.Pattern.Start
-		return c.Pattern.Kind == Live && ((distinctive(s) && strings.Contains(rest, fold(s))) || (c.fits(half) && code[len(half):] == half))
+		return c.Pattern.Kind == Live &&
+			((distinctive(s) && strings.Contains(rest, fold(s))) || (c.fits(half) && code[len(half):] == half))
 	})
 }
 
@@ -177,7 +195,10 @@ func (r *Recognition) addOwnersOfHalves(all []claim, code string) {
 	owners := func(part string) (found []Candidate) {
 		for _, c := range all {
 			if c.Pattern.Kind == Live && c.fits(part) {
-				found = append(found, Candidate{Province: c.Province, Pattern: Pattern{Start: c.Pattern.Start, Kind: Live}})
+				found = append(found, Candidate{
+					Province: c.Province,
+					Pattern:  Pattern{Start: c.Pattern.Start, Kind: Live},
+				})
 			}
 		}
 		return found
@@ -230,7 +251,9 @@ func (s Set) HoldsLive(text string) bool {
 // IsLiveNumber reports whether all of text is a number that fits a live pattern. Use it only on fields that are never a mere number.
 func (s Set) IsLiveNumber(text string) bool {
 	text = strings.TrimSpace(text)
-	return text != "" && Digits.spells(text) && slices.ContainsFunc(s.claims(), func(c claim) bool { return c.Pattern.Kind == Live && c.fits(text) })
+	return text != "" &&
+		Digits.spells(text) &&
+		slices.ContainsFunc(s.claims(), func(c claim) bool { return c.Pattern.Kind == Live && c.fits(text) })
 }
 
 func hasAddress(text string) bool { return strings.Contains(fold(text), "://") }

@@ -46,8 +46,13 @@ func (d *Difference) add(a *list.Anchor, listed anchorIndex) {
 	before := len(d.changes)
 	c, _ := certs.Parse(a.Certificate) // the review warns that nodes reject an anchor without one
 	if c != nil {
-		if owner := OwnerOf(c); !c.CA && owner.Code != "" && !owner.Is(a.Authority) { // a CA is listed for the authority that relies on it
-			d.note(riskOtherAuthority, a.ID, phrase.New("is listed as %s, but its certificate names %s", a.Authority, owner.Code))
+		// a CA is listed for the authority that relies on it
+		if owner := OwnerOf(c); !c.CA && owner.Code != "" && !owner.Is(a.Authority) {
+			d.note(
+				riskOtherAuthority,
+				a.ID,
+				phrase.New("is listed as %s, but its certificate names %s", a.Authority, owner.Code),
+			)
 		}
 		if id := listed.stopped[c.SigningKey()]; id != "" {
 			d.note(riskRegrant, a.ID, phrase.New("has the key of anchor %s", id))
@@ -100,7 +105,10 @@ func (a addition) describe() []phrase.Text {
 		phrase.SetChanges("CRL address", nil, a.CRLs))
 	lines := []phrase.Text{phrase.New("+ anchor %s: %s (%s), %s", a.ID, a.Name, a.Authority, phrase.Join(terms...))}
 	if c := a.certificate; c != nil {
-		lines = append(lines, phrase.New("  certificate of %s, from %s to %s", c.SubjectText, day(c.NotBefore), day(c.NotAfter)))
+		lines = append(
+			lines,
+			phrase.New("  certificate of %s, from %s to %s", c.SubjectText, day(c.NotBefore), day(c.NotAfter)),
+		)
 	}
 	return append(lines, phrase.New("  SM3 %s", sm3.Sum(a.Certificate)))
 }
@@ -115,7 +123,10 @@ func (a addition) grants() phrase.Text {
 		parts = append(parts, phrase.New("types %s, formats %s", types, strings.Join(a.Formats, " ")))
 	}
 	if a.statesStatuses() {
-		parts = append(parts, phrase.New("statuses signed by %s, coverage %s", a.StatusSigner, coverageText(a.StatusCoverage)))
+		parts = append(
+			parts,
+			phrase.New("statuses signed by %s, coverage %s", a.StatusSigner, coverageText(a.StatusCoverage)),
+		)
 	}
 	if a.StatusCoverage.Interval != 0 {
 		parts = append(parts, intervalText(a.StatusCoverage))
@@ -125,7 +136,9 @@ func (a addition) grants() phrase.Text {
 
 // statesStatuses reports whether the anchor's signer and coverage have any effect.
 func (a addition) statesStatuses() bool {
-	return (a.HasRole(list.RoleIssuer) && len(a.CredentialTypes) > 0) || a.StatusSigner != list.SignerSelf || a.StatusCoverage.Kind != list.CoverageNone
+	return (a.HasRole(list.RoleIssuer) && len(a.CredentialTypes) > 0) ||
+		a.StatusSigner != list.SignerSelf ||
+		a.StatusCoverage.Kind != list.CoverageNone
 }
 
 // day returns the date of t in the reader's zone.

@@ -53,7 +53,14 @@ func (d *Difference) compareAnchor(old, new *list.Anchor) {
 func (d *Difference) compareSet(id, name string, gain risk, old, new []string) {
 	d.note(gain, id, phrase.SetChanges(name, nil, without(new, old))...)
 	for _, line := range phrase.SetChanges(name, without(old, new), nil) {
-		d.note(riskHolders, id, phrase.New("%s: such credentials that it has already issued become invalid everywhere; to stop only new credentials, suspend or withdraw the anchor instead", line))
+		d.note(
+			riskHolders,
+			id,
+			phrase.New(
+				"%s: such credentials that it has already issued become invalid everywhere; to stop only new credentials, suspend or withdraw the anchor instead",
+				line,
+			),
+		)
 	}
 }
 

@@ -141,7 +141,11 @@ func Compare(old, new *list.List) *Difference {
 func (d *Difference) compareComplete(old, new *list.List) {
 	for _, t := range new.CompleteTypes {
 		if !slices.Contains(old.CompleteTypes, t) {
-			d.note(riskComplete, "", phrase.New("all issuers of the type %s are listed; authorities: %d", t, IssuersOf(new.Anchors, t)))
+			d.note(
+				riskComplete,
+				"",
+				phrase.New("all issuers of the type %s are listed; authorities: %d", t, IssuersOf(new.Anchors, t)),
+			)
 		}
 	}
 	for _, t := range old.CompleteTypes {
@@ -159,7 +163,11 @@ func (d *Difference) compareKeys(old, new *list.List) {
 		operator = routine
 		other = routine
 	}
-	d.note(operator, "", phrase.SetChanges("operator status key", keyIDs(old.OperatorStatusKeys), keyIDs(new.OperatorStatusKeys))...)
+	d.note(
+		operator,
+		"",
+		phrase.SetChanges("operator status key", keyIDs(old.OperatorStatusKeys), keyIDs(new.OperatorStatusKeys))...,
+	)
 	d.note(other, "", phrase.SetChanges("encryption key", encryptionKeyIDs(old), encryptionKeyIDs(new))...)
 	short := func(l *list.List) (digests []string) {
 		for _, d := range l.SubjectKeys() {

@@ -27,7 +27,8 @@ func OwnerOf(c *certs.Certificate) Owner {
 		}
 	}
 	for _, code := range inName {
-		if IsCreditCode(code) && !identifier.CheckCitizen(code).OK() { // one citizen number in 31 passes as a credit code
+		// one citizen number in 31 passes as a credit code
+		if IsCreditCode(code) && !identifier.CheckCitizen(code).OK() {
 			return Owner{Code: code}
 		}
 	}

@@ -32,7 +32,11 @@ func (d *Difference) Summarize() (sections []Section) {
 		if r := same[0].risk; r == routine {
 			other = same
 		} else {
-			sections = append(sections, Section{Heading: riskHeadings[r], Dangerous: len(same), Lines: merged(same, len(same))})
+			sections = append(sections, Section{
+				Heading:   riskHeadings[r],
+				Dangerous: len(same),
+				Lines:     merged(same, len(same)),
+			})
 		}
 	}
 	var named []phrase.Text
@@ -192,7 +196,11 @@ func (a addition) traits() (traits []phrase.Text) {
 		}
 	}
 	if a.HasRole(list.RoleIssuer) && a.statesStatuses() {
-		traits = append(traits, phrase.New("signer %s, coverage %s, %s", a.StatusSigner, a.StatusCoverage.Kind, intervalText(a.StatusCoverage)))
+		traits = append(
+			traits,
+			phrase.New("signer %s, coverage %s, %s",
+				a.StatusSigner, a.StatusCoverage.Kind, intervalText(a.StatusCoverage)),
+		)
 	}
 	if len(a.History) > 0 || a.Status != list.Granted || a.LastTrustedIndex != nil {
 		traits = append(traits, phrase.New("suspended, withdrawn or compromised at some time"))

@@ -31,7 +31,11 @@ var (
 )
 
 func certificateFor(authority, key int) *certs.Certificate {
-	template := certs.Template{CommonName: "某局", OrganizationCode: trusttest.AuthorityCode("310000", authority), CRLs: []string{ownCRL}}
+	template := certs.Template{
+		CommonName:       "某局",
+		OrganizationCode: trusttest.AuthorityCode("310000", authority),
+		CRLs:             []string{ownCRL},
+	}
 	return summaryCA().Certify(template, summaryKeys()[key])
 }
 
@@ -51,7 +55,16 @@ func fullList() *list.List {
 		Extensions:         trust.Extensions{"x": {1}},
 		OpenedTypes:        []string{"u"},
 		Counter:            []list.CounterFields{{Type: "t", Fields: []string{"f"}}},
-		Codes:              []pattern.Pattern{{ID: "c", Name: "码", Start: "https://c.example/", MinLength: 30, MaxLength: 40, Alphabet: pattern.Digits, End: "#", Kind: pattern.Live}},
+		Codes: []pattern.Pattern{{
+			ID:        "c",
+			Name:      "码",
+			Start:     "https://c.example/",
+			MinLength: 30,
+			MaxLength: 40,
+			Alphabet:  pattern.Digits,
+			End:       "#",
+			Kind:      pattern.Live,
+		}},
 		Anchors: []list.Anchor{{
 			ID:               "a",
 			Name:             "某局",
@@ -122,11 +135,13 @@ func summaryText(d *Difference) (text string) {
 
 // A new field of a list fails this test until the signer sees it, in a listed anchor and in a new one.
 func TestNoFieldChangesUnseen(t *testing.T) {
-	header := []string{".Version", ".Province", ".Epoch", ".Number", ".Issued", ".NextUpdate", ".Previous"} // the operator does not choose them
+	// the operator does not choose them
+	header := []string{".Version", ".Province", ".Epoch", ".Number", ".Issued", ".NextUpdate", ".Previous"}
 	var paths []string
 	leaves(t, reflect.ValueOf(fullList()).Elem(), "", func(path string, _ func()) { paths = append(paths, path) })
 	if len(paths) < 50 || len(Compare(fullList(), fullList()).Lines()) > 0 {
-		t.Fatalf("%d values were found, and an unchanged list has the changes %q", len(paths), Compare(fullList(), fullList()).Lines())
+		t.Fatalf("%d values were found, and an unchanged list has the changes %q",
+			len(paths), Compare(fullList(), fullList()).Lines())
 	}
 	for _, path := range without(paths, header) {
 		changed := fullList()
@@ -138,7 +153,10 @@ func TestNoFieldChangesUnseen(t *testing.T) {
 		if d := Compare(fullList(), changed); len(d.Lines()) == 0 || summaryText(d) == "" {
 			t.Errorf("a change of %s is not shown", path)
 		}
-		if slices.Equal(trusttest.English(Compare(&list.List{}, changed).Lines()), trusttest.English(Compare(&list.List{}, fullList()).Lines())) {
+		if slices.Equal(
+			trusttest.English(Compare(&list.List{}, changed).Lines()),
+			trusttest.English(Compare(&list.List{}, fullList()).Lines()),
+		) {
 			t.Errorf("%s is not shown in a first list", path)
 		}
 	}
@@ -178,35 +196,103 @@ func TestDangerousChanges(t *testing.T) {
 		want   risk
 		says   string
 	}{
-		"a CA with subjects": {add(2, summaryCA().Certificate, func(a *list.Anchor) { a.Subjects = []string{"victim"} }), riskVouching, "anchor b + subject victim"},
-		"a further subject":  {edit(func(a *list.Anchor) { a.Subjects = []string{"s", "victim"} }), riskVouching, "victim"},
+		"a CA with subjects": {
+			add(2, summaryCA().Certificate, func(a *list.Anchor) { a.Subjects = []string{"victim"} }),
+			riskVouching,
+			"anchor b + subject victim",
+		},
+		"a further subject": {
+			edit(func(a *list.Anchor) { a.Subjects = []string{"s", "victim"} }),
+			riskVouching,
+			"victim",
+		},
 		"another authority":  {add(3, foreign, asItIs), riskOtherAuthority, "CN=某局"},
 		"an earlier grant":   {edit(func(a *list.Anchor) { a.History[0].Since-- }), riskDates, "00:16:39"},
 		"a later suspension": {edit(func(a *list.Anchor) { a.Since++ }), riskDates, "00:33:21"},
 		"a later compromise": {edit(func(a *list.Anchor) { a.CompromisedSince++ }), riskCompromise, "it was"},
-		"a re-grant":         {edit(func(a *list.Anchor) { then(a, list.Granted) }), riskRegrant, "suspended → granted"},
+		"a re-grant": {
+			edit(func(a *list.Anchor) { then(a, list.Granted) }),
+			riskRegrant,
+			"suspended → granted",
+		},
 		"a re-grant in between": {edit(func(a *list.Anchor) {
 			then(a, list.Granted)
 			then(a, list.Suspended)
 		}), riskRegrant, "suspended → granted"},
-		"a stolen key anew":              {add(2, certificateFor(2, 0), asItIs), riskRegrant, "has the key of anchor a"},
-		"operator signing":               {edit(func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }), riskStatusSigner, "self → operator"},
-		"the same by a sibling":          {add(1, own, func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }), riskStatusSigner, "self → operator"},
-		"a sibling's status key":         {add(1, own, func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: summaryKeys()[4]}} }), riskStatusSigner, "+ status key"},
-		"a sibling":                      {add(1, own, asItIs), riskFurtherCertificate, own.Digest().String()},
-		"a sibling drops its heartbeats": {add(1, own, func(a *list.Anchor) { a.StatusCoverage.Interval = 0 }), riskCoverage, "no longer has a heartbeat interval"},
-		"no coverage":                    {edit(func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageNone} }), riskCoverage, "→ none"},
-		"a longer interval":              {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 3600 }), riskCoverage, "1h"},
-		"no CRL":                         {edit(func(a *list.Anchor) { a.CRLs = nil }), riskCRL, "− CRL address " + ownCRL},
-		"a foreign CRL":                  {add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{"http://x.example"} }), riskCRL, "http://x.example"},
-		"no second officer":              {func(l *list.List) { l.ApprovalAbove = 0 }, riskOfficer, "was 50"},
-		"a counter field":                {func(l *list.List) { l.Counter[0].Fields = []string{"f", "姓名"} }, riskCounter, "type t at once: f, 姓名"},
-		"a type is opened":               {func(l *list.List) { l.OpenedTypes = []string{"t"} }, riskOpened, "the type t is opened"},
-		"all issuers listed":             {func(l *list.List) { l.CompleteTypes = []string{"t"} }, riskComplete, "all issuers of the type t"},
-		"a higher limit":                 {func(l *list.List) { l.ApprovalAbove = 51 }, riskOfficer, "was 50"},
-		"a lower limit":                  {func(l *list.List) { l.ApprovalAbove = 49 }, routine, "49"},
-		"a shorter interval":             {edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }), routine, "every 1m"},
-		"a new authority":                {add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{ownCRL} }), routine, "201"},
+		"a stolen key anew": {
+			add(2, certificateFor(2, 0), asItIs),
+			riskRegrant,
+			"has the key of anchor a",
+		},
+		"operator signing": {
+			edit(func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }),
+			riskStatusSigner,
+			"self → operator",
+		},
+		"the same by a sibling": {
+			add(1, own, func(a *list.Anchor) { a.StatusSigner = list.SignerOperator }),
+			riskStatusSigner,
+			"self → operator",
+		},
+		"a sibling's status key": {
+			add(1, own, func(a *list.Anchor) { a.StatusKeys = []list.StatusKey{{Key: summaryKeys()[4]}} }),
+			riskStatusSigner,
+			"+ status key",
+		},
+		"a sibling": {add(1, own, asItIs), riskFurtherCertificate, own.Digest().String()},
+		"a sibling drops its heartbeats": {
+			add(1, own, func(a *list.Anchor) { a.StatusCoverage.Interval = 0 }),
+			riskCoverage,
+			"no longer has a heartbeat interval",
+		},
+		"no coverage": {
+			edit(func(a *list.Anchor) { a.StatusCoverage = list.Coverage{Kind: list.CoverageNone} }),
+			riskCoverage,
+			"→ none",
+		},
+		"a longer interval": {
+			edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 3600 }),
+			riskCoverage,
+			"1h",
+		},
+		"no CRL": {
+			edit(func(a *list.Anchor) { a.CRLs = nil }),
+			riskCRL,
+			"− CRL address " + ownCRL,
+		},
+		"a foreign CRL": {
+			add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{"http://x.example"} }),
+			riskCRL,
+			"http://x.example",
+		},
+		"no second officer": {func(l *list.List) { l.ApprovalAbove = 0 }, riskOfficer, "was 50"},
+		"a counter field": {
+			func(l *list.List) { l.Counter[0].Fields = []string{"f", "姓名"} },
+			riskCounter,
+			"type t at once: f, 姓名",
+		},
+		"a type is opened": {
+			func(l *list.List) { l.OpenedTypes = []string{"t"} },
+			riskOpened,
+			"the type t is opened",
+		},
+		"all issuers listed": {
+			func(l *list.List) { l.CompleteTypes = []string{"t"} },
+			riskComplete,
+			"all issuers of the type t",
+		},
+		"a higher limit": {func(l *list.List) { l.ApprovalAbove = 51 }, riskOfficer, "was 50"},
+		"a lower limit":  {func(l *list.List) { l.ApprovalAbove = 49 }, routine, "49"},
+		"a shorter interval": {
+			edit(func(a *list.Anchor) { a.StatusCoverage.Interval = 60 }),
+			routine,
+			"every 1m",
+		},
+		"a new authority": {
+			add(2, foreign, func(a *list.Anchor) { a.CRLs = []string{ownCRL} }),
+			routine,
+			"201",
+		},
 	} {
 		next := fullList()
 		next.Anchors = append(next.Anchors, crowd...)
@@ -214,7 +300,9 @@ func TestDangerousChanges(t *testing.T) {
 		d := Compare(fullList(), next)
 		first := d.Summarize()[0]
 		text := summaryText(d)
-		if (c.want == routine && first.Dangerous > 0) || (c.want != routine && first.Heading.Format != riskHeadings[c.want].Format) || !strings.Contains(text, c.says) {
+		if (c.want == routine && first.Dangerous > 0) ||
+			(c.want != routine && first.Heading.Format != riskHeadings[c.want].Format) ||
+			!strings.Contains(text, c.says) {
 			t.Errorf("%s: the summary is\n%swant risk %d first, and %q", name, text, c.want, c.says)
 		}
 	}
@@ -225,7 +313,10 @@ func TestDangerousChanges(t *testing.T) {
 		next.Anchors[i].StatusCoverage.Interval = 0
 	}
 	s := Compare(old, next).Summarize()
-	if len(s) != 1 || s[0].Dangerous != 200 || len(s[0].Lines) != 1 || strings.Count(s[0].Lines[0].String(), "n1") != 111 {
+	if len(s) != 1 ||
+		s[0].Dangerous != 200 ||
+		len(s[0].Lines) != 1 ||
+		strings.Count(s[0].Lines[0].String(), "n1") != 111 {
 		t.Errorf("200 dropped intervals give %v, want one line that names every anchor", s)
 	}
 }

@@ -14,7 +14,8 @@ import (
 func (d *Difference) compareCounter(old, new *list.List) {
 	for _, c := range new.Counter {
 		was := old.CounterFieldsOf(c.Type)
-		line := phrase.New("a counter sees these fields of the type %s at once: %s", c.Type, strings.Join(c.Fields, ", "))
+		line := phrase.New("a counter sees these fields of the type %s at once: %s",
+			c.Type, strings.Join(c.Fields, ", "))
 		if slices.ContainsFunc(c.Fields, func(name string) bool { return !slices.Contains(was, name) }) {
 			d.note(riskCounter, "", line)
 		} else if !slices.Equal(was, c.Fields) {
@@ -70,7 +71,10 @@ func encryptionKeyIDs(l *list.List) []string {
 // intervalChange describes an anchor's new interval and its effect.
 func intervalChange(interval uint32) phrase.Text {
 	if interval == 0 {
-		return phrase.New("no longer has a heartbeat interval: its credentials can be valid although its authority has stopped reporting")
+		return phrase.New(
+			"no longer has a heartbeat interval: its credentials can be valid although its authority has stopped reporting",
+		)
 	}
-	return phrase.New("must send a heartbeat every %s: without one, no credential of its authority is valid", time.Duration(interval)*time.Second)
+	return phrase.New("must send a heartbeat every %s: without one, no credential of its authority is valid",
+		time.Duration(interval)*time.Second)
 }

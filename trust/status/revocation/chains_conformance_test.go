@@ -222,7 +222,8 @@ func TestConformanceChains(t *testing.T) {
 			rule := c.rule(err == nil)
 			by[rule]++
 			if !documented[rule] {
-				t.Errorf("%s: %v, want valid: %v, and no rule of docs/evidence/correctness.md says why (%q)", c.id, err, c.valid, rule)
+				t.Errorf("%s: %v, want valid: %v, and no rule of docs/evidence/correctness.md says why (%q)",
+					c.id, err, c.valid, rule)
 			}
 		}
 		t.Logf("%s: %d of %d agree; the others by rule: %v", suite, agreed, len(cases), by)

@@ -15,13 +15,18 @@ import (
 
 // formDeviations are Web PKI and encoding rules by which the suites reject cases that this project accepts.
 var formDeviations = []deviation{
-	{"host names", true, func(c *chainCase, all []*x509.Certificate) bool { return c.host != "" && !hostFits(all[0], c.host) }},
+	{"host names", true, func(c *chainCase, all []*x509.Certificate) bool {
+		return c.host != "" && !hostFits(all[0], c.host)
+	}},
 	{"purposes of web servers", true, func(c *chainCase, all []*x509.Certificate) bool {
 		_, critical, _ := extensionOf(all[0], 2, 5, 29, 37)
-		return c.host != "" && (critical || !slices.Equal(all[0].ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}) ||
-			slices.ContainsFunc(all[1:], func(ca *x509.Certificate) bool { return len(ca.ExtKeyUsage) > 0 }))
+		return c.host != "" &&
+			(critical || !slices.Equal(all[0].ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}) ||
+				slices.ContainsFunc(all[1:], func(ca *x509.Certificate) bool { return len(ca.ExtKeyUsage) > 0 }))
 	}},
-	{"a caller's limit of length", true, func(c *chainCase, _ []*x509.Certificate) bool { return c.depth != nil && len(c.others) > *c.depth }},
+	{"a caller's limit of length", true, func(c *chainCase, _ []*x509.Certificate) bool {
+		return c.depth != nil && len(c.others) > *c.depth
+	}},
 	{"form", true, func(c *chainCase, all []*x509.Certificate) bool {
 		return all[0].IsCA || slices.ContainsFunc(all, oddForm) || slices.ContainsFunc(c.crls, oddList)
 	}},
@@ -36,7 +41,9 @@ func hostFits(leaf *x509.Certificate, host string) bool {
 		names = append(names, ip.String())
 	}
 	cn := leaf.Subject.CommonName
-	return leaf.VerifyHostname(host) == nil && !slices.ContainsFunc(leaf.DNSNames, odd) && (cn == "" || !strings.ContainsAny(cn, ".:") || slices.Contains(names, cn))
+	return leaf.VerifyHostname(host) == nil &&
+		!slices.ContainsFunc(leaf.DNSNames, odd) &&
+		(cn == "" || !strings.ContainsAny(cn, ".:") || slices.Contains(names, cn))
 }
 
 // oddForm reports whether a certificate deviates from RFC 5280 or the Web PKI profile in a way that is irrelevant here.
@@ -62,7 +69,11 @@ func oddAuthorityKey(c *x509.Certificate, selfSigned bool) bool {
 	}
 	var fields []asn1.RawValue
 	_, err := asn1.Unmarshal(value, &fields)
-	return critical || err != nil || len(fields) != 1 || fields[0].Tag != 0 || (selfSigned && !bytes.Equal(fields[0].Bytes, c.SubjectKeyId))
+	return critical ||
+		err != nil ||
+		len(fields) != 1 ||
+		fields[0].Tag != 0 ||
+		(selfSigned && !bytes.Equal(fields[0].Bytes, c.SubjectKeyId))
 }
 
 // oddList reports whether a CRL lacks its number, or has it critical.

@@ -48,13 +48,15 @@ var deviations = []deviation{
 		return hasExtension(33)(c) || hasExtension(36)(c) || hasExtension(54)(c)
 	})},
 	{"certificate policies", true, func(_ *chainCase, all []*x509.Certificate) bool {
-		return slices.ContainsFunc(all, hasExtension(36)) || (slices.ContainsFunc(all, hasExtension(32)) && !sharePolicy(all))
+		return slices.ContainsFunc(all, hasExtension(36)) ||
+			(slices.ContainsFunc(all, hasExtension(32)) && !sharePolicy(all))
 	}},
 	{"algorithms", false, func(c *chainCase, _ []*x509.Certificate) bool {
 		dsa := []byte("\x06\x07\x2a\x86\x48\xce\x38\x04\x01")
 		return slices.ContainsFunc(c.others, func(der []byte) bool { return bytes.Contains(der, dsa) })
 	}},
-	{"algorithms", false, func(_ *chainCase, all []*x509.Certificate) bool { // an end entity's key on another curve than P-256
+	// an end entity's key on another curve than P-256
+	{"algorithms", false, func(_ *chainCase, all []*x509.Certificate) bool {
 		c, err := certs.Parse(all[0].Raw)
 		if err != nil {
 			return false
@@ -66,7 +68,11 @@ var deviations = []deviation{
 	{"delta lists", false, func(c *chainCase, _ []*x509.Certificate) bool {
 		return slices.ContainsFunc(c.crls, func(der []byte) bool {
 			crl, err := certs.ParseCRL(der)
-			return err == nil && crl.Delta && slices.ContainsFunc(slices.Collect(crl.Entries()), func(e certs.RevokedEntry) bool { return e.Reason == certs.RemoveFromCRL })
+			return err == nil &&
+				crl.Delta &&
+				slices.ContainsFunc(slices.Collect(crl.Entries()), func(e certs.RevokedEntry) bool {
+					return e.Reason == certs.RemoveFromCRL
+				})
 		})
 	}},
 	{"lists for a part", true, func(c *chainCase, _ []*x509.Certificate) bool {

@@ -45,29 +45,49 @@ type CheckedCRL struct {
 // Check verifies that an authority may import crl. A CA in the path of one of its anchors must have signed it, and n must not revoke
 // that CA or one above it. It must be current at now and at least as new as the last import from that CA by any authority.
 // Refusals: UnknownAuthority, BadSignature, FromFuture, Expired, Rollback, Equivocation. Other errors come from log.
-func Check(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, authority string, log Log, now trust.Time, skew time.Duration) (*CheckedCRL, error) {
+func Check(
+	crl *certs.CRL,
+	n *national.Document,
+	anchors []*list.Anchored,
+	authority string,
+	log Log,
+	now trust.Time,
+	skew time.Duration,
+) (*CheckedCRL, error) {
 	return (&CheckedCRL{CRL: crl, anchors: anchors}).check(n, authority, log, now, skew)
 }
 
 // check completes in and returns it. The authority statuslog.CRLAuthority is the province itself.
-func (in *CheckedCRL) check(n *national.Document, authority string, log Log, now trust.Time, skew time.Duration) (*CheckedCRL, error) {
+func (in *CheckedCRL) check(
+	n *national.Document,
+	authority string,
+	log Log,
+	now trust.Time,
+	skew time.Duration,
+) (*CheckedCRL, error) {
 	crl := in.CRL
 	anchors := in.anchors
 	if limit := now.Add(skew); crl.ThisUpdate > limit {
-		return nil, trust.Refuse(trust.FromFuture, "CRL: thisUpdate %s is later than %s, want at most %s ahead", crl.ThisUpdate, now, skew)
+		return nil, trust.Refuse(trust.FromFuture, "CRL: thisUpdate %s is later than %s, want at most %s ahead",
+			crl.ThisUpdate, now, skew)
 	}
 	ca, err := signer(crl, n, anchors, authority)
 	switch {
 	case err != nil:
 		return nil, err
 	case crl.NextUpdate <= now:
-		return nil, trust.Refuse(trust.Expired, "CRL: nextUpdate %s has passed; get the newest one from the CA", crl.NextUpdate)
+		return nil, trust.Refuse(trust.Expired, "CRL: nextUpdate %s has passed; get the newest one from the CA",
+			crl.NextUpdate)
 	}
 	if err := checkCAName(ca, anchors); err != nil {
 		return nil, err
 	}
 	for _, by := range []string{statuslog.CRLAuthority, authority} {
-		entries, err := log.Events(by, statuslog.KindCertificate, statuslog.CertificateSubject(ca.Issuer(), ca.SerialDER))
+		entries, err := log.Events(
+			by,
+			statuslog.KindCertificate,
+			statuslog.CertificateSubject(ca.Issuer(), ca.SerialDER),
+		)
 		if err != nil {
 			return nil, err
 		}
@@ -115,7 +135,8 @@ func (in *CheckedCRL) findClosing(log Log) error {
 		last, err = lastCRL(log, in.series)
 		in.outdated = last != nil && last.Effective > in.CRL.ThisUpdate
 		if number := numberOf(last); number != "" && statuslog.CompareCRLNumbers(number, in.CRL.Base) < 0 {
-			in.closing = nil // its entries count, but it does not cover the time since the log's complete CRL (RFC 5280, 5.2.4)
+			// its entries count, but it does not cover the time since the log's complete CRL (RFC 5280, 5.2.4)
+			in.closing = nil
 		}
 	} else if in.CRL.NamesDelta {
 		err = in.note(log, statuslog.DeltaNamedSubject(in.series), in.CRL.ThisUpdate)
@@ -160,7 +181,10 @@ func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
 		}
 	}
 	if other < own {
-		return trust.Refuse(trust.UnknownAuthority, "CRL: a CA with another key has the name of the CRL issuer and is closer to the root")
+		return trust.Refuse(
+			trust.UnknownAuthority,
+			"CRL: a CA with another key has the name of the CRL issuer and is closer to the root",
+		)
 	}
 	return nil
 }
@@ -168,15 +192,23 @@ func checkCAName(ca *certs.Certificate, anchors []*list.Anchored) error {
 // checkCAStatus rejects a CRL if the CA's certificate had a final status when the CRL was issued. A revocation applies regardless of
 // its date, because a stolen key can backdate a CRL. So does a doubt.
 func checkCAStatus(crl *certs.CRL, state statuslog.State) error {
-	if state.Status == statuslog.StatusRevoked || state.Status == statuslog.StatusInDoubt || (state.Status.Final() && state.Since <= crl.ThisUpdate) {
-		return trust.Refuse(trust.BadSignature, "CRL: the certificate of its CA is no longer valid: %s since %s", state.Status, state.Since)
+	if state.Status == statuslog.StatusRevoked ||
+		state.Status == statuslog.StatusInDoubt ||
+		(state.Status.Final() && state.Since <= crl.ThisUpdate) {
+		return trust.Refuse(trust.BadSignature, "CRL: the certificate of its CA is no longer valid: %s since %s",
+			state.Status, state.Since)
 	}
 	return nil
 }
 
 // signer finds the CA certificate that signed crl and was in force then. It searches the paths of the authority's anchors and their
 // renewals.
-func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, authority string) (*certs.Certificate, error) {
+func signer(
+	crl *certs.CRL,
+	n *national.Document,
+	anchors []*list.Anchored,
+	authority string,
+) (*certs.Certificate, error) {
 	known := false
 	why := error(nil)
 	tried := map[trust.Digest]bool{}
@@ -202,7 +234,8 @@ func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, auth
 					return ca, nil
 				}
 				if err == nil {
-					err = fmt.Errorf("%w when it was made, at %s: %s to %s", certs.ErrNotInForce, crl.ThisUpdate, ca.NotBefore, ca.NotAfter)
+					err = fmt.Errorf("%w when it was made, at %s: %s to %s",
+						certs.ErrNotInForce, crl.ThisUpdate, ca.NotBefore, ca.NotAfter)
 				}
 				// Among certificates with the same name, prefer the error of one that may sign CRLs.
 				known = true
@@ -218,7 +251,11 @@ func signer(crl *certs.CRL, n *national.Document, anchors []*list.Anchored, auth
 	if authority == statuslog.CRLAuthority {
 		return nil, trust.Refuse(trust.UnknownAuthority, "CRL: the trust list lacks the certificate of the CRL issuer")
 	}
-	return nil, trust.Refuse(trust.UnknownAuthority, "CRL: the CRL issuer is not a CA in the path of an anchor of authority %.40q", authority)
+	return nil, trust.Refuse(
+		trust.UnknownAuthority,
+		"CRL: the CRL issuer is not a CA in the path of an anchor of authority %.40q",
+		authority,
+	)
 }
 
 // Event returns the event that records the import.

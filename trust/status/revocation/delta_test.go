@@ -31,18 +31,31 @@ func TestDeltasOnlyAdd(t *testing.T) {
 		want   statuslog.Status
 	}
 	for name, steps := range map[string][]step{
-		"a revocation, and a late complete CRL": {{complete, 1, omitted, 0}, {delta, 3, certs.KeyCompromise, revoked}, {complete, 2, omitted, revoked}},
-		"a revocation before any complete CRL":  {{delta, 2, certs.KeyCompromise, revoked}},
-		"a revocation in an outdated delta":     {{complete, 3, omitted, 0}, {delta, 2, certs.KeyCompromise, revoked}},
+		"a revocation, and a late complete CRL": {
+			{complete, 1, omitted, 0},
+			{delta, 3, certs.KeyCompromise, revoked},
+			{complete, 2, omitted, revoked},
+		},
+		"a revocation before any complete CRL": {{delta, 2, certs.KeyCompromise, revoked}},
+		"a revocation in an outdated delta":    {{complete, 3, omitted, 0}, {delta, 2, certs.KeyCompromise, revoked}},
 		"removeFromCRL waits": {
-			{complete, 1, certs.CertificateHold, held}, {delta, 2, omitted, held}, {delta, 3, certs.RemoveFromCRL, held}, {complete, 4, omitted, valid},
+			{complete, 1, certs.CertificateHold, held},
+			{delta, 2, omitted, held},
+			{delta, 3, certs.RemoveFromCRL, held},
+			{complete, 4, omitted, valid},
 		},
 		"only a newer complete CRL lifts a delta's hold": {
-			{delta, 3, certs.CertificateHold, held}, {complete, 2, omitted, held}, {complete, 3, omitted, held}, {complete, 4, omitted, valid},
+			{delta, 3, certs.CertificateHold, held},
+			{complete, 2, omitted, held},
+			{complete, 3, omitted, held},
+			{complete, 4, omitted, valid},
 			{delta, 3, certs.CertificateHold, valid},
 		},
 		"a hold that is lifted and renewed": {
-			{complete, 1, certs.CertificateHold, held}, {delta, 3, certs.CertificateHold, held}, {complete, 2, omitted, valid}, {delta, 3, certs.CertificateHold, held},
+			{complete, 1, certs.CertificateHold, held},
+			{delta, 3, certs.CertificateHold, held},
+			{complete, 2, omitted, valid},
+			{delta, 3, certs.CertificateHold, held},
 		},
 	} {
 		w := newWorld(t)
@@ -56,7 +69,9 @@ func TestDeltasOnlyAdd(t *testing.T) {
 			if s.reason != omitted {
 				template.Entries = []certs.RevokedEntry{entry(0, s.reason, made-1)}
 			}
-			in := trusttest.Must(revocation.CheckFetched(w.make(template), &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew))
+			in := trusttest.Must(revocation.CheckFetched(
+				w.make(template), &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew,
+			))
 			if !in.Done() {
 				w.apply(in, nil)
 			}
@@ -88,8 +103,18 @@ func TestDeltaIsCurrentOnlyWithItsBase(t *testing.T) {
 	w := newWorld(t)
 	p := w.listing([]string{first}, nil)
 	fetch := func(number int64, base *big.Int, entries ...certs.RevokedEntry) int {
-		crl := w.make(certs.CRLTemplate{Number: big.NewInt(number), Base: base, ThisUpdate: now - trust.Time(5-number)*hour, NextUpdate: now + hour, Entries: entries})
-		return len(w.apply(revocation.CheckFetched(crl, &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew)).Events)
+		crl := w.make(certs.CRLTemplate{
+			Number:     big.NewInt(number),
+			Base:       base,
+			ThisUpdate: now - trust.Time(5-number)*hour,
+			NextUpdate: now + hour,
+			Entries:    entries,
+		})
+		return len(
+			w.apply(revocation.CheckFetched(
+				crl, &national.Document{}, p, p.CRLPartitions()[0], w.log, now, skew,
+			)).Events,
+		)
 	}
 	fetch(1, nil)
 	if got := fetch(3, big.NewInt(2), entry(0, certs.KeyCompromise, now-3*hour)); got != 1 {

@@ -18,14 +18,25 @@ import (
 // CheckDelivered is Check for a CRL that an authority of p delivers. A CRL that names a partition of p's trust list joins the series of
 // the fetched ones. One that names nothing might be any partition, so an authority whose CRLs are fetched may not deliver it
 // (Contradiction).
-func CheckDelivered(crl *certs.CRL, n *national.Document, p *registry.Province, authority string, log Log, now trust.Time, skew time.Duration) (*CheckedCRL, error) {
+func CheckDelivered(
+	crl *certs.CRL,
+	n *national.Document,
+	p *registry.Province,
+	authority string,
+	log Log,
+	now trust.Time,
+	skew time.Duration,
+) (*CheckedCRL, error) {
 	in := &CheckedCRL{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.CRLPartitions()}
 	for _, part := range in.listed {
 		own := slices.ContainsFunc(part.Anchors, func(a *list.Anchored) bool { return a.Authority == authority })
 		switch {
 		case part.CA != crl.Issuer():
 		case !crl.Scope.Named && own:
-			return nil, trust.Refuse(trust.Contradiction, "CRL: it names no distribution point, and the trust list has addresses for this authority's CRL; let the province fetch it")
+			return nil, trust.Refuse(
+				trust.Contradiction,
+				"CRL: it names no distribution point, and the trust list has addresses for this authority's CRL; let the province fetch it",
+			)
 		case crl.Scope.Named && (own || in.partition == nil) && part.Covers(crl):
 			in.partition = part
 		}
@@ -35,12 +46,28 @@ func CheckDelivered(crl *certs.CRL, n *national.Document, p *registry.Province, 
 
 // CheckFetched is Check for a CRL from an address of a partition of p. Any listed key of the CA may have signed it. A CRL that
 // evidently is not that of the CRL partition is a Contradiction.
-func CheckFetched(crl *certs.CRL, n *national.Document, p *registry.Province, part *registry.CRLPartition, log Log, now trust.Time, skew time.Duration) (*CheckedCRL, error) {
+func CheckFetched(
+	crl *certs.CRL,
+	n *national.Document,
+	p *registry.Province,
+	part *registry.CRLPartition,
+	log Log,
+	now trust.Time,
+	skew time.Duration,
+) (*CheckedCRL, error) {
 	switch {
 	case crl.Issuer() != part.CA:
-		return nil, trust.Refuse(trust.UnknownAuthority, "CRL: the CRL issuer did not issue the certificate of anchor %s", part.Anchors[0].ID)
+		return nil, trust.Refuse(
+			trust.UnknownAuthority,
+			"CRL: the CRL issuer did not issue the certificate of anchor %s",
+			part.Anchors[0].ID,
+		)
 	case !part.Covers(crl):
-		return nil, trust.Refuse(trust.Contradiction, "CRL: its issuingDistributionPoint is that of another CRL partition than the certificate of anchor %s names", part.Anchors[0].ID)
+		return nil, trust.Refuse(
+			trust.Contradiction,
+			"CRL: its issuingDistributionPoint is that of another CRL partition than the certificate of anchor %s names",
+			part.Anchors[0].ID,
+		)
 	}
 	in := &CheckedCRL{CRL: crl, anchors: p.List.Evaluated().Anchors, listed: p.CRLPartitions(), partition: part}
 	if _, err := in.check(n, statuslog.CRLAuthority, log, now, skew); err != nil {
@@ -82,13 +109,21 @@ func (in *CheckedCRL) checkKeepsRevoked(log Log) error {
 	}
 	for _, a := range in.partition.Anchors {
 		c := a.Certificate
-		entries, err := log.Events(statuslog.CRLAuthority, statuslog.KindCertificate, statuslog.CertificateSubject(c.Issuer(), c.SerialDER))
+		entries, err := log.Events(
+			statuslog.CRLAuthority,
+			statuslog.KindCertificate,
+			statuslog.CertificateSubject(c.Issuer(), c.SerialDER),
+		)
 		if err != nil {
 			return err
 		}
 		have := statuslog.Fold(entries, in.at)
 		if have.Final && in.supersedes(have.Entry) && in.CRL.ThisUpdate <= c.NotAfter && !lists(in.CRL, c) {
-			return trust.Refuse(trust.Contradiction, "CRL: it lacks the revoked certificate of anchor %s, so it is that of another CRL partition", a.ID)
+			return trust.Refuse(
+				trust.Contradiction,
+				"CRL: it lacks the revoked certificate of anchor %s, so it is that of another CRL partition",
+				a.ID,
+			)
 		}
 	}
 	return nil
@@ -111,7 +146,8 @@ func (in *CheckedCRL) covers(s trust.Subject) bool {
 	if in.partition != nil {
 		return slices.ContainsFunc(in.partition.Anchors, func(a *list.Anchored) bool { return issued(a.Certificate) })
 	}
-	return in.CRL.Part == nil && slices.ContainsFunc(in.anchors, func(a *list.Anchored) bool { return slices.ContainsFunc(a.Path, issued) })
+	return in.CRL.Part == nil &&
+		slices.ContainsFunc(in.anchors, func(a *list.Anchored) bool { return slices.ContainsFunc(a.Path, issued) })
 }
 
 // inherits reports whether the CRL's partition takes over an earlier hold on one of its anchors from a series that is not fetched.
@@ -121,6 +157,8 @@ func (in *CheckedCRL) inherits(hold *statuslog.Entry) bool {
 		return false
 	}
 	return !slices.ContainsFunc(in.listed, func(p *registry.CRLPartition) bool {
-		return slices.ContainsFunc(p.Series, func(s trust.Subject) bool { return strings.HasPrefix(hold.Reason, tagOf(s)) })
+		return slices.ContainsFunc(p.Series, func(s trust.Subject) bool {
+			return strings.HasPrefix(hold.Reason, tagOf(s))
+		})
 	})
 }

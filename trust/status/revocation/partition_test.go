@@ -27,7 +27,10 @@ func (w *world) listing(ofPolice, ofOther []string) *registry.Province {
 	var l list.List
 	for i, authority := range []string{police, other} {
 		t := certs.Template{CommonName: authority, Serial: serial(i)[2:], CRLs: []string{first, second}[i : i+1]}
-		a := trusttest.BareAnchor(authority, (&trusttest.CA{Certificate: w.ca, Key: w.key}).Certify(t, trusttest.NewKey().Public()).Raw)
+		a := trusttest.BareAnchor(
+			authority,
+			(&trusttest.CA{Certificate: w.ca, Key: w.key}).Certify(t, trusttest.NewKey().Public()).Raw,
+		)
 		a.CRLs = [][]string{ofPolice, ofOther}[i]
 		l.Anchors = append(l.Anchors, a)
 	}
@@ -85,8 +88,12 @@ func TestCertificatesIdentifyPartitions(t *testing.T) {
 	want := w.listing([]string{first}, []string{second}).CRLPartitions()
 	for address, foreign := range map[string]bool{mirror: false, second: true, "ldap://ca.example/cn=crl3,c=cn": true} {
 		got := w.listing([]string{address}, []string{second}).CRLPartitions()
-		if len(got) != 2 || got[0].Series[0] != want[0].Series[0] || got[1].Series[0] != want[1].Series[0] || (got[0].Foreign != nil) != foreign {
-			t.Errorf("with the address %s: partitions = %+v, want the same series as before, and foreign: %v", address, got, foreign)
+		if len(got) != 2 ||
+			got[0].Series[0] != want[0].Series[0] ||
+			got[1].Series[0] != want[1].Series[0] ||
+			(got[0].Foreign != nil) != foreign {
+			t.Errorf("with the address %s: partitions = %+v, want the same series as before, and foreign: %v",
+				address, got, foreign)
 		}
 	}
 }
@@ -113,7 +120,9 @@ func TestHoldsOfPartitions(t *testing.T) {
 	fetch := func(p *registry.Province, part int, entries ...certs.RevokedEntry) (lifted int) {
 		t.Helper()
 		crl := w.make(w.template(now-hour+trust.Time(w.number), entries...))
-		return w.apply(revocation.CheckFetched(crl, &national.Document{}, p, p.CRLPartitions()[part], w.log, now, skew)).Lifted
+		return w.apply(revocation.CheckFetched(
+			crl, &national.Document{}, p, p.CRLPartitions()[part], w.log, now, skew,
+		)).Lifted
 	}
 	p := w.listing([]string{first}, []string{second})
 	fetch(p, 0, entry(0, certs.CertificateHold, now-2*hour))
@@ -121,7 +130,9 @@ func TestHoldsOfPartitions(t *testing.T) {
 		t.Error("another CRL partition has lifted the hold")
 	}
 	moved := w.listing([]string{mirror}, []string{second})
-	if fetch(moved, 1) != 0 || fetch(moved, 0, entry(0, certs.CertificateHold, now-2*hour)) != 0 || fetch(moved, 0) != 1 {
+	if fetch(moved, 1) != 0 ||
+		fetch(moved, 0, entry(0, certs.CertificateHold, now-2*hour)) != 0 ||
+		fetch(moved, 0) != 1 {
 		t.Error("after a change of address, the hold did not end exactly when the anchor's CRL omitted it")
 	}
 }

@@ -212,7 +212,8 @@ func (in *CheckedCRL) onHold(entries []statuslog.Entry) bool {
 // thief of the operator's key chooses the tag, so a CRL also settles doubts about the listed certificates that it covers, under any tag.
 func (in *CheckedCRL) liftable(s trust.Subject, entries []statuslog.Entry) bool {
 	have := statuslog.Fold(entries, in.at)
-	if have.Status != statuslog.StatusInDoubt || max(have.Since, have.Entry.Recorded) >= in.CRL.ThisUpdate { // an older CRL cannot know of it
+	// an older CRL cannot know of it
+	if have.Status != statuslog.StatusInDoubt || max(have.Since, have.Entry.Recorded) >= in.CRL.ThisUpdate {
 		return in.onHold(entries)
 	}
 	return in.supersedes(have.Entry) || in.covers(s)

@@ -51,12 +51,16 @@ func TestTwoKeys(t *testing.T) {
 	w := newWorld(t)
 	second := *w
 	second.ca, second.key = newCA(t, "CRL CA")
-	w.anchors = append(w.anchors, &list.Anchored{Anchor: list.Anchor{Authority: police}, Path: []*certs.Certificate{second.ca}})
+	w.anchors = append(w.anchors, &list.Anchored{
+		Anchor: list.Anchor{Authority: police},
+		Path:   []*certs.Certificate{second.ca},
+	})
 	second.anchors = w.anchors
 	second.number = 100
 	w.take(w.make(w.template(now-5*hour, entry(1, certs.CertificateHold, now-9*hour))), 100)
 	second.take(second.make(second.template(now-4*hour, entry(2, certs.CertificateHold, now-9*hour))), 100)
-	w.take(w.make(w.template(now-3*hour, entry(1, certs.CertificateHold, now-9*hour))), 100) // a lower number, of the other key
+	// a lower number, of the other key
+	w.take(w.make(w.template(now-3*hour, entry(1, certs.CertificateHold, now-9*hour))), 100)
 	w.want(1, statuslog.StatusSuspended, now-9*hour)
 	w.want(2, statuslog.StatusSuspended, now-9*hour)
 	second.take(second.make(second.template(now-2*hour)), 100)
@@ -68,7 +72,13 @@ func TestTwoKeys(t *testing.T) {
 func TestRenewedCA(t *testing.T) {
 	w := newWorld(t)
 	renewed := func(from, until trust.Time) *certs.Certificate {
-		der, err := certs.SelfSigned(rand.Reader, certs.Template{CommonName: "CRL CA", NotBefore: from, NotAfter: until, CA: true, PathLen: -1}, w.key)
+		der, err := certs.SelfSigned(rand.Reader, certs.Template{
+			CommonName: "CRL CA",
+			NotBefore:  from,
+			NotAfter:   until,
+			CA:         true,
+			PathLen:    -1,
+		}, w.key)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -103,7 +113,12 @@ func TestRevokedSigner(t *testing.T) {
 	w := newWorld(t)
 	subject := statuslog.CertificateSubject(w.ca.Issuer(), w.ca.SerialDER)
 	ended := func(s statuslog.Status) {
-		w.log.append(statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: s, Effective: now - 2*hour})
+		w.log.append(statuslog.Event{
+			Kind:      statuslog.KindCertificate,
+			Subject:   subject,
+			Status:    s,
+			Effective: now - 2*hour,
+		})
 	}
 	before := w.make(w.template(now - 3*hour))
 	after := w.make(w.template(now - hour))
@@ -126,7 +141,12 @@ func TestAuthorityCannotBlockTheImportsOfAnother(t *testing.T) {
 	w := newWorld(t)
 	w.anchors[0].Path = w.anchors[1].Path
 	subject := statuslog.CertificateSubject(w.ca.Issuer(), w.ca.SerialDER)
-	w.log.appendAs(other, statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: now - 2*hour})
+	w.log.appendAs(other, statuslog.Event{
+		Kind:      statuslog.KindCertificate,
+		Subject:   subject,
+		Status:    statuslog.StatusRevoked,
+		Effective: now - 2*hour,
+	})
 	crl := w.make(w.template(now))
 	for authority, accepted := range map[string]bool{police: true, other: false} {
 		_, err := revocation.Check(crl, &national.Document{}, w.anchors, authority, w.log, now, skew)

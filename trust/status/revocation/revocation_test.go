@@ -46,13 +46,19 @@ func (m *memory) appendAs(authority string, events ...statuslog.Event) {
 		if _, known := m.entries[e.Subject]; !known {
 			m.order = append(m.order, e.Subject)
 		}
-		m.entries[e.Subject] = append(m.entries[e.Subject], statuslog.Entry{Ref: statuslog.EventRef{Position: m.position, Index: uint32(i)}, Authority: authority, Event: e})
+		m.entries[e.Subject] = append(m.entries[e.Subject], statuslog.Entry{
+			Ref:       statuslog.EventRef{Position: m.position, Index: uint32(i)},
+			Authority: authority,
+			Event:     e,
+		})
 	}
 	m.position++
 }
 
 func (m *memory) Events(authority string, _ statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
-	return slices.DeleteFunc(slices.Clone(m.entries[s]), func(e statuslog.Entry) bool { return e.Authority != authority }), m.broken
+	return slices.DeleteFunc(slices.Clone(m.entries[s]), func(e statuslog.Entry) bool {
+		return e.Authority != authority
+	}), m.broken
 }
 
 func (m *memory) Certificates(f func(trust.Subject, []statuslog.Entry) error) error {
@@ -81,7 +87,13 @@ func newCA(t *testing.T, name string) (*certs.Certificate, *sm2sig.PrivateKey) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	der, err := certs.SelfSigned(rand.Reader, certs.Template{CommonName: name, NotBefore: now - 10000*hour, NotAfter: now + 10000*hour, CA: true, PathLen: -1}, key)
+	der, err := certs.SelfSigned(rand.Reader, certs.Template{
+		CommonName: name,
+		NotBefore:  now - 10000*hour,
+		NotAfter:   now + 10000*hour,
+		CA:         true,
+		PathLen:    -1,
+	}, key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +122,12 @@ func entry(n int, r certs.Reason, revoked trust.Time) certs.RevokedEntry {
 
 func (w *world) template(made trust.Time, entries ...certs.RevokedEntry) certs.CRLTemplate {
 	w.number++
-	return certs.CRLTemplate{Number: big.NewInt(w.number), ThisUpdate: made, NextUpdate: now + 24*hour, Entries: entries}
+	return certs.CRLTemplate{
+		Number:     big.NewInt(w.number),
+		ThisUpdate: made,
+		NextUpdate: now + 24*hour,
+		Entries:    entries,
+	}
 }
 
 func (w *world) make(t certs.CRLTemplate) *certs.CRL {
@@ -175,14 +192,24 @@ func TestImport(t *testing.T) {
 	invalid := entry(4, certs.KeyCompromise, now-5*hour)
 	invalid.Invalid = now - 50*hour
 	late := entry(5, certs.Unspecified, now+hour)
-	first := w.make(w.template(now-3*hour,
-		entry(1, certs.Superseded, now-9*hour), entry(2, certs.CertificateHold, now-8*hour), entry(3, certs.CertificateHold, now-8*hour), invalid, late))
+	first := w.make(w.template(
+		now-3*hour,
+		entry(1, certs.Superseded, now-9*hour),
+		entry(2, certs.CertificateHold, now-8*hour),
+		entry(3, certs.CertificateHold, now-8*hour),
+		invalid,
+		late,
+	))
 	p := w.take(first, 100)
 	if len(p.Events) != 6 || p.New != 5 || p.Changed+p.Lifted+p.Kept != 0 {
 		t.Errorf("first: %d events, %+v, want 5 new and the crl event", len(p.Events), p)
 	}
 	last := p.Events[5]
-	if last.Kind != statuslog.KindCRL || last.SourceCode != "2" || last.Effective != now-3*hour || last.Expires != now+24*hour || last.Subject != statuslog.CRLSubject(w.ca, nil) {
+	if last.Kind != statuslog.KindCRL ||
+		last.SourceCode != "2" ||
+		last.Effective != now-3*hour ||
+		last.Expires != now+24*hour ||
+		last.Subject != statuslog.CRLSubject(w.ca, nil) {
 		t.Errorf("crl event %+v", last)
 	}
 	w.want(1, statuslog.StatusSuperseded, now-9*hour)
@@ -202,8 +229,12 @@ func TestImport(t *testing.T) {
 		Effective: now - 2*hour,
 		Reason:    "by hand",
 	})
-	second := w.make(w.template(now-hour,
-		entry(3, certs.CessationOfOperation, now-2*hour), entry(1, certs.KeyCompromise, now-4*hour), entry(4, certs.Superseded, now-60*hour)))
+	second := w.make(w.template(
+		now-hour,
+		entry(3, certs.CessationOfOperation, now-2*hour),
+		entry(1, certs.KeyCompromise, now-4*hour),
+		entry(4, certs.Superseded, now-60*hour),
+	))
 	p = w.take(second, 100)
 	if len(p.Events) != 4 || p.New != 0 || p.Changed != 2 || p.Lifted != 1 || p.Kept != 1 {
 		t.Errorf("second: %d events, %+v, want 2 changed, 1 lifted, 1 kept and the crl event", len(p.Events), p)
@@ -219,11 +250,18 @@ func TestImport(t *testing.T) {
 	}
 
 	// removeFromCRL lifts, too; a hold can come back; an earlier date moves the date.
-	third := w.make(w.template(now, entry(2, certs.CertificateHold, now-8*hour), entry(3, certs.CessationOfOperation, now-6*hour)))
+	third := w.make(w.template(
+		now,
+		entry(2, certs.CertificateHold, now-8*hour),
+		entry(3, certs.CessationOfOperation, now-6*hour),
+	))
 	w.take(third, 100)
 	w.want(2, statuslog.StatusSuspended, now-8*hour)
 	w.want(3, statuslog.StatusCancelled, now-6*hour)
-	w.take(w.make(w.template(now, entry(2, certs.RemoveFromCRL, now-8*hour), entry(8, certs.RemoveFromCRL, now-8*hour))), 100)
+	w.take(
+		w.make(w.template(now, entry(2, certs.RemoveFromCRL, now-8*hour), entry(8, certs.RemoveFromCRL, now-8*hour))),
+		100,
+	)
 	w.want(2, statuslog.StatusValid, now)
 	w.want(8, 0, 0)
 }
@@ -233,10 +271,22 @@ func TestImport(t *testing.T) {
 func TestCRLSettlesDoubts(t *testing.T) {
 	w := newWorld(t)
 	w.anchors[0].Path = []*certs.Certificate{{SerialDER: serial(3)}}
-	w.take(w.make(w.template(now-2*hour, entry(1, certs.KeyCompromise, now-3*hour), entry(2, certs.KeyCompromise, now-3*hour))), 10)
+	w.take(
+		w.make(w.template(
+			now-2*hour,
+			entry(1, certs.KeyCompromise, now-3*hour),
+			entry(2, certs.KeyCompromise, now-3*hour),
+		)),
+		10,
+	)
 	for _, n := range []int{3, 4} {
 		subject := statuslog.CertificateSubject(w.ca.Subject(), serial(n))
-		w.log.append(statuslog.Event{Kind: statuslog.KindCertificate, Subject: subject, Status: statuslog.StatusRevoked, Effective: now - 3*hour})
+		w.log.append(statuslog.Event{
+			Kind:      statuslog.KindCertificate,
+			Subject:   subject,
+			Status:    statuslog.StatusRevoked,
+			Effective: now - 3*hour,
+		})
 	}
 	for _, entries := range w.log.entries {
 		entries[0].Void = entries[0].Adverse()
@@ -253,10 +303,17 @@ func TestParts(t *testing.T) {
 	part := func(name byte, number int64, made trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
 		c := w.template(made, entries...)
 		c.Number = big.NewInt(number)
-		c.Extra = []pkix.Extension{{Id: asn1.ObjectIdentifier{2, 5, 29, 28}, Critical: true, Value: []byte{0x30, 7, 0xa0, 5, 0xa0, 3, 0x86, 1, name}}}
+		c.Extra = []pkix.Extension{{
+			Id:       asn1.ObjectIdentifier{2, 5, 29, 28},
+			Critical: true,
+			Value:    []byte{0x30, 7, 0xa0, 5, 0xa0, 3, 0x86, 1, name},
+		}}
 		return w.make(c)
 	}
-	w.take(part('a', 9, now-3*hour, entry(1, certs.CertificateHold, now-9*hour), entry(2, certs.Superseded, now-9*hour)), 100)
+	w.take(
+		part('a', 9, now-3*hour, entry(1, certs.CertificateHold, now-9*hour), entry(2, certs.Superseded, now-9*hour)),
+		100,
+	)
 	w.take(part('b', 3, now-3*hour, entry(3, certs.CertificateHold, now-9*hour)), 100)
 	w.take(part('b', 4, now-2*hour), 100)
 	w.want(1, statuslog.StatusSuspended, now-9*hour)
@@ -286,8 +343,18 @@ func TestCheckRefuses(t *testing.T) {
 	}{
 		{"the next one", func() *certs.CRL { return w.make(w.template(now)) }, police, ""},
 		{"another authority's", func() *certs.CRL { return w.make(w.template(now)) }, other, trust.UnknownAuthority},
-		{"of a CA that nobody lists", func() *certs.CRL { return foreign.make(foreign.template(now)) }, police, trust.UnknownAuthority},
-		{"signed with another key", func() *certs.CRL { return impostor.make(impostor.template(now)) }, police, trust.BadSignature},
+		{
+			"of a CA that nobody lists",
+			func() *certs.CRL { return foreign.make(foreign.template(now)) },
+			police,
+			trust.UnknownAuthority,
+		},
+		{
+			"signed with another key",
+			func() *certs.CRL { return impostor.make(impostor.template(now)) },
+			police,
+			trust.BadSignature,
+		},
 		{"from the future", func() *certs.CRL { return w.make(w.template(now + 61)) }, police, trust.FromFuture},
 		{"expired", func() *certs.CRL {
 			c := w.template(now - hour)
@@ -336,7 +403,10 @@ func TestUnreadableLog(t *testing.T) {
 
 // Importing random CRLs whole, in pages, or with interruptions gives the same statuses, which are consistent with the CRLs.
 func TestPagedAndInterruptedImports(t *testing.T) {
-	reasons := []certs.Reason{certs.Unspecified, certs.KeyCompromise, certs.Superseded, certs.CessationOfOperation, certs.CertificateHold, certs.CertificateHold, certs.PrivilegeWithdrawn, certs.RemoveFromCRL}
+	reasons := []certs.Reason{
+		certs.Unspecified, certs.KeyCompromise, certs.Superseded, certs.CessationOfOperation,
+		certs.CertificateHold, certs.CertificateHold, certs.PrivilegeWithdrawn, certs.RemoveFromCRL,
+	}
 	for seed := range uint64(30) {
 		random := mathrand.New(mathrand.NewPCG(seed, 1))
 		whole := newWorld(t)
@@ -370,10 +440,12 @@ func TestPagedAndInterruptedImports(t *testing.T) {
 				a := whole.status(i)
 				b := pages.status(i)
 				if a.Status != b.Status || a.Since != b.Since {
-					t.Fatalf("seed %d, CRL %d, certificate %d: whole %s since %s, in pages %s since %s", seed, n, i, a.Status, a.Since, b.Status, b.Since)
+					t.Fatalf("seed %d, CRL %d, certificate %d: whole %s since %s, in pages %s since %s",
+						seed, n, i, a.Status, a.Since, b.Status, b.Since)
 				}
 				if a.Final != final[i] || (!final[i] && held[i] != (a.Status == statuslog.StatusSuspended)) {
-					t.Fatalf("seed %d, CRL %d, certificate %d: %s, want final %v or held %v", seed, n, i, a.Status, final[i], held[i])
+					t.Fatalf("seed %d, CRL %d, certificate %d: %s, want final %v or held %v",
+						seed, n, i, a.Status, final[i], held[i])
 				}
 			}
 		}
@@ -396,7 +468,14 @@ func TestEventsFitBatches(t *testing.T) {
 		t.Fatalf("%d events, want 4103", len(p.Events))
 	}
 	for batch := range slices.Chunk(p.Events, statuslog.MaxEvents) {
-		b := statuslog.Batch{Province: "310000", Authority: statuslog.CRLAuthority, Operator: true, Number: 1, Time: now, Events: batch}
+		b := statuslog.Batch{
+			Province:  "310000",
+			Authority: statuslog.CRLAuthority,
+			Operator:  true,
+			Number:    1,
+			Time:      now,
+			Events:    batch,
+		}
 		signed, err := b.Sign(w.key)
 		if err != nil || len(signed) > statuslog.MaxBatchBytes {
 			t.Fatalf("signing %d events: %d bytes, %v", len(batch), len(signed), err)

@@ -11,9 +11,12 @@ import (
 // A Statement is an event with what its writer knows of the licence's names. Without any of that, it implies nothing.
 type Statement struct {
 	statuslog.Event
-	Name  string     // the identifier or local name of the licence: the event's subject, or what the affirmed file or the issuance shows
-	Local string     // the local name beside an identifier
-	Start trust.Time // when that version takes effect; zero: it has
+	// the identifier or local name of the licence: the event's subject, or what the affirmed file or the issuance shows
+	Name string
+	// the local name beside an identifier
+	Local string
+	// when that version takes effect; zero: it has
+	Start trust.Time
 
 	// Linked is the licence of a file, or of a code that is named by its handle: the one of its affirmation, or else its local name.
 	Linked *trust.Subject
@@ -29,7 +32,11 @@ type Log interface {
 }
 
 // ErrTooMany is returned when the statements and their implied events do not fit into one batch.
-var ErrTooMany = trust.Refuse(trust.TooLarge, "with lower versions and other names, the request has more than %d events; send fewer at a time", statuslog.MaxEvents)
+var ErrTooMany = trust.Refuse(
+	trust.TooLarge,
+	"with lower versions and other names, the request has more than %d events; send fewer at a time",
+	statuslog.MaxEvents,
+)
 
 // Expand returns the events of the statements in their order, then the events that they imply, and each warning once. The result depends
 // only on the arguments, and has a time only where a statement has one.
@@ -105,7 +112,8 @@ func (x *expansion) add(e statuslog.Event) {
 	case !taken:
 		x.index[moment{e.Subject, e.Effective}] = len(x.events)
 		x.events = append(x.events, e)
-	case !x.events[i].Status.Final() && (e.Status.Final() || (x.events[i].Status == statuslog.StatusValid && adverse(e.Status))):
+	case !x.events[i].Status.Final() &&
+		(e.Status.Final() || (x.events[i].Status == statuslog.StatusValid && adverse(e.Status))):
 		e.Corrects = x.events[i].Corrects
 		x.events[i] = e
 	case e.Licence != nil && x.events[i].Status == statuslog.StatusValid: // two pins
@@ -242,7 +250,8 @@ func (x *expansion) local(s *Statement, version int, own statuslog.State) error 
 		}
 	case e.Status != cmp.Or(state.Status, statuslog.StatusValid) || !e.Expires.IsZero():
 		x.add(e)
-	case adverse(e.Status) && cmp.Or(e.Effective, x.now) > state.Since: // or a valid event between the two times would lift only this name
+	case adverse(e.Status) && cmp.Or(e.Effective, x.now) > state.Since:
+		// or a valid event between the two times would lift only this name
 		x.add(e)
 	}
 	return nil
@@ -278,7 +287,8 @@ func (x *expansion) passOn(s *Statement, name trust.Subject, state statuslog.Sta
 		e.Corrects = new(state.Entry.Ref)
 		x.add(e)
 	case adverse(s.Status):
-		repeats := passedOn && cmp.Or(s.Effective, x.now) > state.Since // or a valid event between the two times would lift only the licence
+		// or a valid event between the two times would lift only the licence
+		repeats := passedOn && cmp.Or(s.Effective, x.now) > state.Since
 		if s.Own.Status != statuslog.StatusSuperseded && !state.Final && (state.Status != s.Status || repeats) {
 			x.add(e)
 		}

@@ -49,7 +49,9 @@ type log struct {
 func subjectOf(short string) trust.Subject { return trust.Subject{short[0]} }
 
 func (l *log) fold(kind statuslog.Kind, s trust.Subject) statuslog.State {
-	return statuslog.Fold(slices.DeleteFunc(slices.Clone(l.entries), func(e statuslog.Entry) bool { return e.Kind != kind || e.Subject != s }), math.MaxInt64)
+	return statuslog.Fold(slices.DeleteFunc(slices.Clone(l.entries), func(e statuslog.Entry) bool {
+		return e.Kind != kind || e.Subject != s
+	}), math.MaxInt64)
 }
 
 func (l *log) State(s trust.Subject) (statuslog.State, error) {
@@ -70,7 +72,12 @@ func (l *log) Named(name string) (trust.Subject, statuslog.State, error) {
 func (l *log) read(text string, now trust.Time) (s statement.Statement) {
 	name, verb, _ := strings.Cut(text, "=")
 	name, local, _ := strings.Cut(name, "+")
-	s.Event = statuslog.Event{Kind: statuslog.KindCredential, Subject: subjectOf(name), Status: statuslog.StatusValid, Effective: now}
+	s.Event = statuslog.Event{
+		Kind:      statuslog.KindCredential,
+		Subject:   subjectOf(name),
+		Status:    statuslog.StatusValid,
+		Effective: now,
+	}
 	s.Name = names[name]
 	s.Local = names[local]
 	s.Own = l.fold(statuslog.KindFile, subjectOf("F"))
@@ -120,7 +127,10 @@ func play(t *testing.T, story string) (statuses string, told []string) {
 			t.Errorf("%s: the batch of %s: %v", story, request, err)
 		}
 		for i, e := range events {
-			l.entries = append(l.entries, statuslog.Entry{Ref: statuslog.EventRef{Position: l.batches, Index: uint32(i)}, Event: e})
+			l.entries = append(l.entries, statuslog.Entry{
+				Ref:   statuslog.EventRef{Position: l.batches, Index: uint32(i)},
+				Event: e,
+			})
 		}
 	}
 	var found []string
@@ -194,7 +204,10 @@ func TestExpand(t *testing.T) {
 
 func TestPinLiftsNothing(t *testing.T) {
 	suspension := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusSuspended, Effective: start}
-	got := statuslog.Fold([]statuslog.Entry{{Event: suspension}, {Event: *statement.Pin(trust.Subject{}, statuslog.State{}, nil)}}, start).Status
+	got := statuslog.Fold([]statuslog.Entry{
+		{Event: suspension},
+		{Event: *statement.Pin(trust.Subject{}, statuslog.State{}, nil)},
+	}, start).Status
 	if got != suspension.Status {
 		t.Errorf("the status after a pin = %s, want suspended", got)
 	}

@@ -57,7 +57,10 @@ func Replaces(status statuslog.Status, start, now trust.Time) bool {
 func LocalName(id, authority, number string) (string, error) {
 	licence, _, err := identifier.ParseLicence(identifier.Canonical(id))
 	if err != nil {
-		return "", trust.Refuse(trust.Malformed, "a local number needs a 证照标识 beside it; alone it is written LOCAL:TYPE:ISSUER:NUMBER")
+		return "", trust.Refuse(
+			trust.Malformed,
+			"a local number needs a 证照标识 beside it; alone it is written LOCAL:TYPE:ISSUER:NUMBER",
+		)
 	}
 	name := identifier.LocalName(licence.Type, authority, number)
 	return name, identifier.Check(name)
@@ -97,11 +100,18 @@ func versionOf(local statuslog.State) (version int) {
 //
 // Versions may share a local name, which then follows the highest. If it has a final status from a lower version, or from this one and e is a
 // correction that ends its final status, the event under the local name must reverse that status, and corrects names it.
-func AppliesToLocalName(e statuslog.Event, version int, own, local statuslog.State) (reaches bool, corrects *statuslog.EventRef) {
+func AppliesToLocalName(
+	e statuslog.Event,
+	version int,
+	own, local statuslog.State,
+) (reaches bool, corrects *statuslog.EventRef) {
 	switch earlier := versionOf(local); {
-	case e.Status == statuslog.StatusSuperseded, own.Status == statuslog.StatusSuperseded && e.Corrects == nil, earlier > version:
+	case e.Status == statuslog.StatusSuperseded, own.Status == statuslog.StatusSuperseded && e.Corrects == nil,
+		earlier > version:
 		return false, nil
-	case local.Final && OfVersion(*local.Entry) && ((e.Corrects != nil && !staysFinal(own, e)) || (earlier < version && !own.Final && !e.Status.Final())):
+	case local.Final &&
+		OfVersion(*local.Entry) &&
+		((e.Corrects != nil && !staysFinal(own, e)) || (earlier < version && !own.Final && !e.Status.Final())):
 		return true, new(local.Entry.Ref)
 	}
 	return true, nil

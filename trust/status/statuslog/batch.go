@@ -59,8 +59,11 @@ func (b *Batch) Sign(key *sm2sig.PrivateKey) ([]byte, error) {
 	}
 	signed := encode(&sign1{Protected: protected, Payload: payload, Signature: signature})
 	if len(signed) > MaxBatchBytes {
-		return nil, fmt.Errorf("signing a status batch: %w", trust.Refuse(trust.TooLarge,
-			"%d bytes, want at most %d: put fewer events or shorter reasons into one batch", len(signed), MaxBatchBytes))
+		return nil, fmt.Errorf("signing a status batch: %w", trust.Refuse(
+			trust.TooLarge,
+			"%d bytes, want at most %d: put fewer events or shorter reasons into one batch",
+			len(signed), MaxBatchBytes,
+		))
 	}
 	return signed, nil
 }
@@ -80,13 +83,17 @@ type SignedBatch struct {
 // to signed, which must not change while they are used; the other fields are independent of it.
 func ReadBatch(signed []byte) (*SignedBatch, error) {
 	if len(signed) > MaxBatchBytes {
-		return nil, trust.Refuse(trust.TooLarge, "status batch of %d bytes, want at most %d", len(signed), MaxBatchBytes)
+		return nil, trust.Refuse(trust.TooLarge, "status batch of %d bytes, want at most %d",
+			len(signed), MaxBatchBytes)
 	}
 	probe.Note(probe.Parse, signed)
 	s := scanSigned(signed)
 	if s == nil {
 		_, err := decodeSigned(signed)
-		return nil, cmp.Or[error](err, trust.Refuse(trust.Malformed, "a status batch is not in the deterministic encoding"))
+		return nil, cmp.Or[error](
+			err,
+			trust.Refuse(trust.Malformed, "a status batch is not in the deterministic encoding"),
+		)
 	}
 	if err := s.Check(); err != nil {
 		return nil, err
@@ -111,9 +118,11 @@ func decodeSigned(signed []byte) (*SignedBatch, error) {
 	case p.Type != PayloadType:
 		return nil, trust.Refuse(trust.Malformed, "type %.60q of a status batch, want %q", p.Type, PayloadType)
 	case len(p.KeyID) != trust.HashSize:
-		return nil, trust.Refuse(trust.Malformed, "key id of a status batch has %d bytes, want %d", len(p.KeyID), trust.HashSize)
+		return nil, trust.Refuse(trust.Malformed, "key id of a status batch has %d bytes, want %d",
+			len(p.KeyID), trust.HashSize)
 	case len(s.Signature) != sm2sig.RawSize:
-		return nil, trust.Refuse(trust.Malformed, "signature of a status batch has %d bytes, want %d", len(s.Signature), sm2sig.RawSize)
+		return nil, trust.Refuse(trust.Malformed, "signature of a status batch has %d bytes, want %d",
+			len(s.Signature), sm2sig.RawSize)
 	}
 	batch, err := decodeBatch(s.Payload)
 	if err != nil {
@@ -133,7 +142,9 @@ func decodeSigned(signed []byte) (*SignedBatch, error) {
 // Verify is safe for concurrent use.
 func (s *SignedBatch) Verify(key *sm2sig.PublicKey) bool {
 	probe.Note(probe.Signature, s.Raw)
-	return key != nil && s.KeyID == key.ID() && key.VerifyRawParts(signedPrefix(s.protected, s.payload), s.payload, s.signature)
+	return key != nil &&
+		s.KeyID == key.ID() &&
+		key.VerifyRawParts(signedPrefix(s.protected, s.payload), s.payload, s.signature)
 }
 
 // Entries returns the batch's events as log entries, for a leaf at position.
@@ -174,11 +185,17 @@ func (s *SignedBatch) VerifyUnder(l *list.List) (VerifiedBatch, error) {
 	}
 	switch i := slices.IndexFunc(keys, func(k list.StatusKey) bool { return k.Key.ID() == s.KeyID }); {
 	case i < 0 && !known:
-		return VerifiedBatch{}, trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q", l.Province, s.Authority)
+		return VerifiedBatch{}, trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q",
+			l.Province, s.Authority)
 	case i < 0:
-		return VerifiedBatch{}, trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q", s.KeyID.Short(), s.Authority)
+		return VerifiedBatch{}, trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q",
+			s.KeyID.Short(), s.Authority)
 	case !s.Verify(keys[i].Key):
-		return VerifiedBatch{}, trust.Refuse(trust.BadSignature, "batch %d of %s: the signature of key %s does not verify", s.Number, s.Authority, s.KeyID.Short())
+		return VerifiedBatch{}, trust.Refuse(
+			trust.BadSignature,
+			"batch %d of %s: the signature of key %s does not verify",
+			s.Number, s.Authority, s.KeyID.Short(),
+		)
 	}
 	return VerifiedBatch{s.Raw}, nil
 }

@@ -41,10 +41,38 @@ func fullBatch() *Batch {
 		Time:      monday,
 		Operator:  true,
 		Events: []Event{
-			{Kind: KindCredential, Subject: subjectOf(1), Status: StatusRevoked, Reason: "伪造材料", SourceCode: "07", Effective: monday - 9*day, Expires: monday + 900*day},
-			{Kind: KindCredential, Subject: subjectOf(2), Status: StatusTransferred, Effective: monday - day, Successor: &Link{"330000", subjectOf(3)}},
-			{Kind: KindCredential, Subject: subjectOf(4), Status: StatusValid, Effective: -day, Predecessor: &Link{"330000", subjectOf(5)}, Corrects: &EventRef{12, 4095}},
-			{Kind: KindCertificate, Subject: trust.Subject{7}, Status: StatusValid, SourceCode: "1234567890123456789012345678901234567890", Effective: monday, Expires: monday + 7*day},
+			{
+				Kind:       KindCredential,
+				Subject:    subjectOf(1),
+				Status:     StatusRevoked,
+				Reason:     "伪造材料",
+				SourceCode: "07",
+				Effective:  monday - 9*day,
+				Expires:    monday + 900*day,
+			},
+			{
+				Kind:      KindCredential,
+				Subject:   subjectOf(2),
+				Status:    StatusTransferred,
+				Effective: monday - day,
+				Successor: &Link{"330000", subjectOf(3)},
+			},
+			{
+				Kind:        KindCredential,
+				Subject:     subjectOf(4),
+				Status:      StatusValid,
+				Effective:   -day,
+				Predecessor: &Link{"330000", subjectOf(5)},
+				Corrects:    &EventRef{12, 4095},
+			},
+			{
+				Kind:       KindCertificate,
+				Subject:    trust.Subject{7},
+				Status:     StatusValid,
+				SourceCode: "1234567890123456789012345678901234567890",
+				Effective:  monday,
+				Expires:    monday + 7*day,
+			},
 			{Kind: KindSeal, Subject: subjectOf(6), Status: StatusOther, SourceCode: "99", Effective: monday},
 		},
 	}
@@ -81,7 +109,14 @@ func TestBatchRoundTrip(t *testing.T) {
 	}
 	entries := got.Entries(40, monday+5)
 	last := entries[len(entries)-1]
-	want4 := Entry{Ref: EventRef{40, 4}, Authority: want.Authority, Recorded: monday + 5, Number: 7, Operator: true, Event: want.Events[4]}
+	want4 := Entry{
+		Ref:       EventRef{40, 4},
+		Authority: want.Authority,
+		Recorded:  monday + 5,
+		Number:    7,
+		Operator:  true,
+		Event:     want.Events[4],
+	}
 	if len(entries) != 5 || !reflect.DeepEqual(last, want4) {
 		t.Errorf("Entries(40) ends in %+v, want %+v", last, want4)
 	}
@@ -142,7 +177,9 @@ func TestAnotherLibraryReadsTheSignedForm(t *testing.T) {
 	if err := m.Verify(nil, sm2Verifier{key.Public()}); err == nil {
 		t.Error("go-cose verifies our batch without external_aad, want a refusal")
 	}
-	if len(m.Headers.Protected) != 3 || m.Headers.Protected[int64(16)] != PayloadType || len(m.Headers.Unprotected) != 0 {
+	if len(m.Headers.Protected) != 3 ||
+		m.Headers.Protected[int64(16)] != PayloadType ||
+		len(m.Headers.Unprotected) != 0 {
 		t.Errorf("headers = %v, want alg, kid and typ protected, none unprotected", m.Headers)
 	}
 }
@@ -174,23 +211,58 @@ func TestEventRules(t *testing.T) {
 		{"no subject", func(_ *Batch, e *Event) { e.Subject = trust.Subject{} }, trust.Malformed, "subject of event 1"},
 		{"no effective", func(_ *Batch, e *Event) { e.Effective = 0 }, trust.Malformed, "effective 0 of event 1"},
 		{"effective before 1970", func(_ *Batch, e *Event) { e.Effective = -1 }, "", ""},
-		{"effective in year 10000", func(_ *Batch, e *Event) { e.Effective = maxTime + 1 }, trust.Malformed, "effective"},
-		{"effective before year 1", func(_ *Batch, e *Event) { e.Effective = minTime - 1 }, trust.Malformed, "effective"},
+		{
+			"effective in year 10000",
+			func(_ *Batch, e *Event) { e.Effective = maxTime + 1 },
+			trust.Malformed,
+			"effective",
+		},
+		{
+			"effective before year 1",
+			func(_ *Batch, e *Event) { e.Effective = minTime - 1 },
+			trust.Malformed,
+			"effective",
+		},
 		{"expires in year 10000", func(_ *Batch, e *Event) { e.Expires = maxTime + 1 }, trust.Malformed, "expires"},
 		{"reason of 256 bytes", func(_ *Batch, e *Event) { e.Reason = strings.Repeat("r", 256) }, "", ""},
-		{"reason of 257 bytes", func(_ *Batch, e *Event) { e.Reason = strings.Repeat("r", 257) }, trust.Malformed, "reason of event 1"},
+		{
+			"reason of 257 bytes",
+			func(_ *Batch, e *Event) { e.Reason = strings.Repeat("r", 257) },
+			trust.Malformed,
+			"reason of event 1",
+		},
 		{"reason of two lines", func(_ *Batch, e *Event) { e.Reason = "a\nb" }, trust.Malformed, "reason of event 1"},
-		{"reason that turns around", func(_ *Batch, e *Event) { e.Reason = "a\u202eb" }, trust.Malformed, "reason of event 1"},
+		{
+			"reason that turns around",
+			func(_ *Batch, e *Event) { e.Reason = "a\u202eb" },
+			trust.Malformed,
+			"reason of event 1",
+		},
 		{"reason with an ideographic space", func(_ *Batch, e *Event) { e.Reason = "伪造\u3000材料" }, "", ""},
-		{"source code with a line separator", func(_ *Batch, e *Event) { e.SourceCode = "a\u2028" }, trust.Malformed, "source code of event 1"},
+		{
+			"source code with a line separator",
+			func(_ *Batch, e *Event) { e.SourceCode = "a\u2028" },
+			trust.Malformed,
+			"source code of event 1",
+		},
 		{"reason not UTF-8", func(_ *Batch, e *Event) { e.Reason = "\xff" }, trust.Malformed, "reason of event 1"},
 		{"source code of 64 bytes", func(_ *Batch, e *Event) { e.SourceCode = strings.Repeat("s", 64) }, "", ""},
-		{"source code of 65 bytes", func(_ *Batch, e *Event) { e.SourceCode = strings.Repeat("s", 65) }, trust.Malformed, "source code of event 1"},
+		{
+			"source code of 65 bytes",
+			func(_ *Batch, e *Event) { e.SourceCode = strings.Repeat("s", 65) },
+			trust.Malformed,
+			"source code of event 1",
+		},
 		{"valid with predecessor", func(_ *Batch, e *Event) {
 			e.Status = StatusValid
 			e.Predecessor = link()
 		}, "", ""},
-		{"revoked with predecessor", func(_ *Batch, e *Event) { e.Predecessor = link() }, trust.Malformed, "predecessor"},
+		{
+			"revoked with predecessor",
+			func(_ *Batch, e *Event) { e.Predecessor = link() },
+			trust.Malformed,
+			"predecessor",
+		},
 		{"superseded with successor", func(_ *Batch, e *Event) {
 			e.Status = StatusSuperseded
 			e.Successor = link()
@@ -213,8 +285,18 @@ func TestEventRules(t *testing.T) {
 			e.Status = StatusSuperseded
 			e.Successor = &Link{"310000", e.Subject}
 		}, trust.Malformed, "own subject"},
-		{"corrects index 4096", func(_ *Batch, e *Event) { e.Corrects = &EventRef{0, MaxEvents} }, trust.Malformed, "corrects"},
-		{"corrects position 2^53", func(_ *Batch, e *Event) { e.Corrects = &EventRef{MaxNumber + 1, 0} }, trust.Malformed, "corrects"},
+		{
+			"corrects index 4096",
+			func(_ *Batch, e *Event) { e.Corrects = &EventRef{0, MaxEvents} },
+			trust.Malformed,
+			"corrects",
+		},
+		{
+			"corrects position 2^53",
+			func(_ *Batch, e *Event) { e.Corrects = &EventRef{MaxNumber + 1, 0} },
+			trust.Malformed,
+			"corrects",
+		},
 		{"crl that is revoked", func(_ *Batch, e *Event) {
 			e.Kind = KindCRL
 			e.Expires = monday
@@ -239,12 +321,22 @@ func TestEventRules(t *testing.T) {
 			e.Kind = KindIssuance
 			e.Status = StatusValid
 		}, "", ""},
-		{"affirmation that is revoked", func(_ *Batch, e *Event) { e.Kind = KindAffirmation }, trust.Malformed, "kind affirmation"},
+		{
+			"affirmation that is revoked",
+			func(_ *Batch, e *Event) { e.Kind = KindAffirmation },
+			trust.Malformed,
+			"kind affirmation",
+		},
 		{"file that expires", func(_ *Batch, e *Event) {
 			e.Kind = KindFile
 			e.Expires = e.Effective + 1
 		}, trust.Malformed, "kind file has expires"},
-		{"issuance that is revoked", func(_ *Batch, e *Event) { e.Kind = KindIssuance }, trust.Malformed, "kind issuance"},
+		{
+			"issuance that is revoked",
+			func(_ *Batch, e *Event) { e.Kind = KindIssuance },
+			trust.Malformed,
+			"kind issuance",
+		},
 		{"crl from an authority", func(b *Batch, e *Event) {
 			b.Operator = true
 			e.Kind = KindCRL
@@ -337,7 +429,13 @@ func signUnder(t testing.TB, protected, payload []byte, key *sm2sig.PrivateKey) 
 func TestBatchTooLarge(t *testing.T) {
 	b := &Batch{Province: "310000", Authority: "A", Number: 1, Time: monday}
 	for i := range MaxEvents {
-		b.Events = append(b.Events, Event{Kind: KindCredential, Subject: subjectOf(i), Status: StatusRevoked, Effective: monday, Reason: strings.Repeat("r", 256)})
+		b.Events = append(b.Events, Event{
+			Kind:      KindCredential,
+			Subject:   subjectOf(i),
+			Status:    StatusRevoked,
+			Effective: monday,
+			Reason:    strings.Repeat("r", 256),
+		})
 	}
 	_, err := b.Sign(newKey(t))
 	checkRefusal(t, "Sign of 4096 long events", err, trust.TooLarge, "fewer events")
@@ -402,7 +500,10 @@ func TestOneEncodingOnly(t *testing.T) {
 	payloads["predecessor null"] = append(replaced("0781a4", "0781a5"), 0x08, 0xf6)
 	payloads["predecessor of one member"] = append(replaced("0781a4", "0781a5"), 0x08, 0x81, 0x60)
 	payloads["corrects with a negative position"] = append(replaced("0781a4", "0781a5"), 0x0a, 0x82, 0x20, 0x00)
-	payloads["deep nesting"] = append(replaced("0781a4", "0781a5"), append([]byte{0x08}, bytes.Repeat([]byte{0x81}, 1000)...)...)
+	payloads["deep nesting"] = append(
+		replaced("0781a4", "0781a5"),
+		append([]byte{0x08}, bytes.Repeat([]byte{0x81}, 1000)...)...,
+	)
 	for name, p := range payloads {
 		_, err := ReadBatch(signAnyway(t, p, key))
 		checkRefusal(t, "ReadBatch, payload with "+name, err, trust.Malformed, "")
@@ -435,19 +536,37 @@ func TestOneEncodingOnly(t *testing.T) {
 	}
 	prot := encode(&protectedMap{Algorithm: Algorithm, KeyID: id[:], Type: PayloadType})
 	outer := map[string][]byte{
-		"no tag":                encode([]any{prot, struct{}{}, payload, good.signature}),
-		"another tag":           encode(cbor.Tag{Number: 98, Content: []any{prot, struct{}{}, payload, good.signature}}),
-		"two tags":              encode(cbor.Tag{Number: 55799, Content: cbor.RawMessage(good.Raw)}),
-		"an unprotected header": encode(cbor.Tag{Number: 18, Content: []any{prot, map[int]any{4: id[:]}, payload, good.signature}}),
-		"detached payload":      encode(cbor.Tag{Number: 18, Content: []any{prot, struct{}{}, nil, good.signature}}),
-		"signature of 63 bytes": encode(cbor.Tag{Number: 18, Content: []any{prot, struct{}{}, payload, good.signature[:63]}}),
-		"a fifth member":        encode(cbor.Tag{Number: 18, Content: []any{prot, struct{}{}, payload, good.signature, 0}}),
-		"three members":         encode(cbor.Tag{Number: 18, Content: []any{prot, struct{}{}, payload}}),
-		"protected as a map":    encode(cbor.Tag{Number: 18, Content: []any{cbor.RawMessage(prot), struct{}{}, payload, good.signature}}),
-		"payload as an array":   encode(cbor.Tag{Number: 18, Content: []any{prot, struct{}{}, []int{1, 2}, good.signature}}),
-		"tag in two bytes":      append([]byte{0xd8, 0x12}, good.Raw[1:]...),
-		"trailing byte":         append(bytes.Clone(good.Raw), 0),
-		"text":                  []byte("not a batch"),
+		"no tag": encode([]any{prot, struct{}{}, payload, good.signature}),
+		"another tag": encode(cbor.Tag{
+			Number:  98,
+			Content: []any{prot, struct{}{}, payload, good.signature},
+		}),
+		"two tags": encode(cbor.Tag{Number: 55799, Content: cbor.RawMessage(good.Raw)}),
+		"an unprotected header": encode(cbor.Tag{
+			Number:  18,
+			Content: []any{prot, map[int]any{4: id[:]}, payload, good.signature},
+		}),
+		"detached payload": encode(cbor.Tag{Number: 18, Content: []any{prot, struct{}{}, nil, good.signature}}),
+		"signature of 63 bytes": encode(cbor.Tag{
+			Number:  18,
+			Content: []any{prot, struct{}{}, payload, good.signature[:63]},
+		}),
+		"a fifth member": encode(cbor.Tag{
+			Number:  18,
+			Content: []any{prot, struct{}{}, payload, good.signature, 0},
+		}),
+		"three members": encode(cbor.Tag{Number: 18, Content: []any{prot, struct{}{}, payload}}),
+		"protected as a map": encode(cbor.Tag{
+			Number:  18,
+			Content: []any{cbor.RawMessage(prot), struct{}{}, payload, good.signature},
+		}),
+		"payload as an array": encode(cbor.Tag{
+			Number:  18,
+			Content: []any{prot, struct{}{}, []int{1, 2}, good.signature},
+		}),
+		"tag in two bytes": append([]byte{0xd8, 0x12}, good.Raw[1:]...),
+		"trailing byte":    append(bytes.Clone(good.Raw), 0),
+		"text":             []byte("not a batch"),
 	}
 	for name, raw := range outer {
 		_, err := ReadBatch(raw)
@@ -497,7 +616,13 @@ func TestCheckTime(t *testing.T) {
 	}
 	for _, tt := range tests {
 		b := &Batch{Time: tt.time, Events: []Event{{Effective: monday}, {Effective: tt.effective}}}
-		checkRefusal(t, fmt.Sprintf("CheckTime(time %d, effective %d)", tt.time-monday, tt.effective-monday), b.CheckTime(monday, time.Minute), tt.want, "")
+		checkRefusal(
+			t,
+			fmt.Sprintf("CheckTime(time %d, effective %d)", tt.time-monday, tt.effective-monday),
+			b.CheckTime(monday, time.Minute),
+			tt.want,
+			"",
+		)
 	}
 }
 

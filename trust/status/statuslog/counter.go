@@ -78,7 +78,12 @@ type listedKey struct {
 // CounterOf returns a counter that knows only key ids, so Key and Signer return nil keys. It resumes from last, the result of Last
 // under the same list. Under a different list, pass nil and count from the first leaf.
 func CounterOf(s *list.Signers, last map[string]uint64) *Counter {
-	c := &Counter{province: s.Province, keys: map[signer]listedKey{}, operated: map[string]bool{}, last: map[string]uint64{}}
+	c := &Counter{
+		province: s.Province,
+		keys:     map[signer]listedKey{},
+		operated: map[string]bool{},
+		last:     map[string]uint64{},
+	}
 	c.operated[DisputeAuthority] = true
 	c.operated[CRLAuthority] = true
 	maps.Copy(c.last, last)
@@ -149,13 +154,16 @@ func (c *Counter) CheckSigner(m LeafMeta) error {
 	case UnknownAuthority:
 		return trust.Refuse(trust.UnknownAuthority, "no anchor of %s has the authority %.40q", c.province, m.Authority)
 	case NotOperated:
-		return trust.Refuse(trust.UnknownKey, "no anchor of the authority %.40q lets the operator of %s sign", m.Authority, c.province)
+		return trust.Refuse(trust.UnknownKey, "no anchor of the authority %.40q lets the operator of %s sign",
+			m.Authority, c.province)
 	case OutsideSpan:
-		return fmt.Errorf("%w: %w", list.ErrOutsideSpan, trust.Refuse(trust.UnknownKey, "key %s at position %d", m.KeyID.Short(), m.Position))
+		return fmt.Errorf("%w: %w",
+			list.ErrOutsideSpan, trust.Refuse(trust.UnknownKey, "key %s at position %d", m.KeyID.Short(), m.Position))
 	case WrongProvince:
 		return trust.Refuse(trust.ForeignProvince, "status batch of %s, want of %s", m.Province, c.province)
 	}
-	return trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q", m.KeyID.Short(), m.Authority)
+	return trust.Refuse(trust.UnknownKey, "key %s is not a status key of the authority %.40q",
+		m.KeyID.Short(), m.Authority)
 }
 
 // Signer returns the key that the list gives the leaf's signer at any position, or nil. Keys are never removed from lists, so nil means

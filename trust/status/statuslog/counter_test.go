@@ -19,7 +19,13 @@ func counterList(own, renewed, operator, late *sm2sig.PublicKey) *list.List {
 	return &list.List{
 		Province: "310000",
 		Anchors: []list.Anchor{
-			{ID: "a1", Authority: "A", Status: list.Withdrawn, StatusSigner: list.SignerSelf, StatusKeys: []list.StatusKey{{Key: own, From: 0, Until: until(100)}}},
+			{
+				ID:           "a1",
+				Authority:    "A",
+				Status:       list.Withdrawn,
+				StatusSigner: list.SignerSelf,
+				StatusKeys:   []list.StatusKey{{Key: own, From: 0, Until: until(100)}},
+			},
 			{
 				ID:           "a2",
 				Authority:    "A",
@@ -30,7 +36,13 @@ func counterList(own, renewed, operator, late *sm2sig.PublicKey) *list.List {
 			},
 			{ID: "b", Authority: "B", Status: list.Granted, StatusSigner: list.SignerOperator},
 			{ID: "c1", Authority: "C", Status: list.Granted, StatusSigner: list.SignerOperator},
-			{ID: "c2", Authority: "C", Status: list.Granted, StatusSigner: list.SignerSelf, StatusKeys: []list.StatusKey{{Key: late, From: 50}}},
+			{
+				ID:           "c2",
+				Authority:    "C",
+				Status:       list.Granted,
+				StatusSigner: list.SignerSelf,
+				StatusKeys:   []list.StatusKey{{Key: late, From: 50}},
+			},
 		},
 		OperatorStatusKeys: []list.StatusKey{{Key: operator, From: 10}, {}},
 	}
@@ -127,7 +139,8 @@ func TestCounterNumbers(t *testing.T) {
 		}
 		gaps = append(gaps, c.Gaps()...)
 		if !slices.Equal(got, want) || !slices.Equal(gaps, wantGaps) || !maps.Equal(c.Last(), wantLast) {
-			t.Errorf("resumed at %d: %v, gaps %v, last %v, want %v, %v, %v", stop, got, gaps, c.Last(), want, wantGaps, wantLast)
+			t.Errorf("resumed at %d: %v, gaps %v, last %v, want %v, %v, %v",
+				stop, got, gaps, c.Last(), want, wantGaps, wantLast)
 		}
 		if c.Expected("A") != 11 || c.Expected("C") != 1 {
 			t.Errorf("Expected(A), Expected(C) = %d, %d, want 11, 1", c.Expected("A"), c.Expected("C"))
@@ -140,7 +153,10 @@ func TestCounterNumbers(t *testing.T) {
 func TestClosingASpanUndoesAThief(t *testing.T) {
 	stolen := newKey(t).Public()
 	fresh := newKey(t).Public()
-	l := &list.List{Province: "310000", Anchors: []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: stolen}, {Key: fresh, From: 5}}}}}
+	l := &list.List{
+		Province: "310000",
+		Anchors:  []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: stolen}, {Key: fresh, From: 5}}}},
+	}
 	leaves := []LeafMeta{
 		{3, "310000", "A", 1, stolen.ID(), false},
 		{4, "310000", "A", MaxNumber, stolen.ID(), false},
@@ -166,7 +182,10 @@ func TestClosingASpanUndoesAThief(t *testing.T) {
 
 func TestCounterKeepsNothingThatChanges(t *testing.T) {
 	key := newKey(t).Public()
-	l := &list.List{Province: "310000", Anchors: []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: key, Until: until(10)}}}}}
+	l := &list.List{
+		Province: "310000",
+		Anchors:  []list.Anchor{{Authority: "A", StatusKeys: []list.StatusKey{{Key: key, Until: until(10)}}}},
+	}
 	last := map[string]uint64{"A": 3}
 	c := CounterOf(l.Signers(), last)
 	last["A"] = 0

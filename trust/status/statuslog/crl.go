@@ -17,7 +17,11 @@ func (b *Batch) checkCRLAuthority(i int) error {
 	case b.Authority != CRLAuthority && kind == KindCRL:
 		return trust.Refuse(trust.Malformed, "event %d has kind crl, which only the import of a CRL creates", i)
 	case b.Authority == CRLAuthority && (!b.Operator || (kind != KindCRL && kind != KindCertificate)):
-		return trust.Refuse(trust.Malformed, "kind %d of event %d: the operator signs the events from CRLs, and only those, as %q", kind, i, CRLAuthority)
+		return trust.Refuse(
+			trust.Malformed,
+			"kind %d of event %d: the operator signs the events from CRLs, and only those, as %q",
+			kind, i, CRLAuthority,
+		)
 	}
 	return nil
 }
@@ -30,11 +34,13 @@ func CheckCRLFollows(before, next *Event) error {
 	same := before.Reason == next.Reason && before.Effective == next.Effective && before.Expires == next.Expires
 	switch {
 	case number > 0:
-		return trust.Refuse(trust.Rollback, "CRL number %q after number %q was imported", next.SourceCode, before.SourceCode)
+		return trust.Refuse(trust.Rollback, "CRL number %q after number %q was imported",
+			next.SourceCode, before.SourceCode)
 	case next.Effective < before.Effective:
 		return trust.Refuse(trust.Rollback, "CRL of %s after one of %s was imported", next.Effective, before.Effective)
 	case number == 0 && !same && (strings.Trim(next.SourceCode, "0") != "" || next.Effective == before.Effective):
-		return trust.Refuse(trust.Equivocation, "another CRL with number %q of %s was imported before", before.SourceCode, before.Effective)
+		return trust.Refuse(trust.Equivocation, "another CRL with number %q of %s was imported before",
+			before.SourceCode, before.Effective)
 	}
 	return nil
 }

@@ -8,7 +8,14 @@ import (
 
 func TestCheckCRLFollows(t *testing.T) {
 	crl := func(number, content string, made trust.Time) *Event {
-		return &Event{Kind: KindCRL, Status: StatusValid, SourceCode: number, Reason: content, Effective: made, Expires: made + 30*day}
+		return &Event{
+			Kind:       KindCRL,
+			Status:     StatusValid,
+			SourceCode: number,
+			Reason:     content,
+			Effective:  made,
+			Expires:    made + 30*day,
+		}
 	}
 	before := crl("9", "a", monday)
 	unnumbered := crl("", "a", monday)
@@ -27,7 +34,12 @@ func TestCheckCRLFollows(t *testing.T) {
 		{"no number any more", before, crl("", "b", monday+1), trust.Rollback},
 		{"the same number, other content", before, crl("9", "b", monday), trust.Equivocation},
 		{"the same number, later", before, crl("9", "b", monday+1), trust.Equivocation},
-		{"the same number, another next update", before, &Event{SourceCode: "9", Reason: "a", Effective: monday, Expires: monday + 31*day}, trust.Equivocation},
+		{
+			"the same number, another next update",
+			before,
+			&Event{SourceCode: "9", Reason: "a", Effective: monday, Expires: monday + 31*day},
+			trust.Equivocation,
+		},
 		{"a number at last", unnumbered, crl("0", "b", monday+1), ""},
 		{"zero again, later", crl("0", "a", monday), crl("0", "b", monday+1), ""},
 		{"zero again, of the same second", crl("0", "a", monday), crl("0", "b", monday), trust.Equivocation},

@@ -43,7 +43,11 @@ func (b *Batch) checkDispute(i int) error {
 	case e.Status.ofDispute() != (e.Kind == KindDispute):
 		return trust.Refuse(trust.Malformed, "status %d of event %d does not apply to kind %s", e.Status, i, e.Kind)
 	case disputes != (e.Kind == KindDispute), disputes && !b.Operator:
-		return trust.Refuse(trust.Malformed, "kind %d of event %d: the operator signs disputes, and only disputes, as %q", e.Kind, i, DisputeAuthority)
+		return trust.Refuse(
+			trust.Malformed,
+			"kind %d of event %d: the operator signs disputes, and only disputes, as %q",
+			e.Kind, i, DisputeAuthority,
+		)
 	case disputes && *e != Event{Kind: e.Kind, Subject: e.Subject, Status: e.Status, Effective: e.Effective}:
 		return trust.Refuse(trust.Malformed, "event %d of kind dispute has an optional field", i)
 	}

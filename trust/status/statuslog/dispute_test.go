@@ -13,7 +13,14 @@ func TestDisputeRules(t *testing.T) {
 	}
 	key := newKey(t)
 	payload := func(change func(*Batch, *Event)) []byte {
-		b := &Batch{Province: "310000", Authority: DisputeAuthority, Number: 1, Time: monday, Operator: true, Events: []Event{DisputeEvent(subjectOf(1), true)}}
+		b := &Batch{
+			Province:  "310000",
+			Authority: DisputeAuthority,
+			Number:    1,
+			Time:      monday,
+			Operator:  true,
+			Events:    []Event{DisputeEvent(subjectOf(1), true)},
+		}
 		b.Events[0].Effective = monday
 		change(b, &b.Events[0])
 		return encodeBatch(b)

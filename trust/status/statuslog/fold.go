@@ -12,12 +12,18 @@ const NoEnd = maxTime
 
 // A State is the status of one subject at one time, according to one authority.
 type State struct {
-	Status  Status     // zero: no event is effective yet
-	Since   trust.Time // effective time of the deciding event
-	Final   bool       // only a correction reverses it
-	Several bool       // it has more than one final event, so one correction does not reverse it
-	Expires trust.Time // of the deciding final event, or else of the latest affirmation or valid event that has one; zero: 长期 or unknown
-	Entry   *Entry     // the deciding event, in the slice passed to Fold; nil if Status is zero
+	// zero: no event is effective yet
+	Status Status
+	// effective time of the deciding event
+	Since trust.Time
+	// only a correction reverses it
+	Final bool
+	// it has more than one final event, so one correction does not reverse it
+	Several bool
+	// of the deciding final event, or else of the latest affirmation or valid event that has one; zero: 长期 or unknown
+	Expires trust.Time
+	// the deciding event, in the slice passed to Fold; nil if Status is zero
+	Entry *Entry
 
 	// LastEnd is the valid event whose end counts unless the status is final, or nil. It may state that there is no end.
 	LastEnd *Entry
@@ -69,12 +75,17 @@ func Fold(entries []Entry, at trust.Time) State {
 			if final == nil || e.Effective < final.Effective {
 				final = e
 			}
-			if (e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status == StatusRevoked { // only this status stops backdated signatures
+			// only this status stops backdated signatures
+			if (e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status == StatusRevoked {
 				theft = e
 			}
-		case standing != nil && standing.overflows(): // e is under another subject key, and the unread events may have a final one
+		case standing != nil && standing.overflows():
+			// e is under another subject key, and the unread events may have a final one
 			continue
-		case standing == nil || e.overflows() || e.Effective >= standing.Effective || (standing.Status == StatusValid && e.Status != StatusValid):
+		case standing == nil ||
+			e.overflows() ||
+			e.Effective >= standing.Effective ||
+			(standing.Status == StatusValid && e.Status != StatusValid):
 			standing = e
 			if e.Status == StatusValid && final == nil {
 				successor = nil
@@ -86,7 +97,12 @@ func Fold(entries []Entry, at trust.Time) State {
 			successor = e.Successor
 		}
 	}
-	state := State{Several: several, LastEnd: expiring, Successor: successor, VoidLink: voidLink(entries, linking, standing)}
+	state := State{
+		Several:   several,
+		LastEnd:   expiring,
+		Successor: successor,
+		VoidLink:  voidLink(entries, linking, standing),
+	}
 	if linking != nil {
 		state.Licence = linking.Licence
 	}

@@ -50,36 +50,112 @@ func TestFold(t *testing.T) {
 		{"not yet effective", []Event{ev(revoked, 5)}, []at{{4, 0, 0}, {5, revoked, 5}, {9, revoked, 5}}},
 		{"suspended and lifted", []Event{ev(valid, 1), ev(suspended, 5), ev(valid, 8)},
 			[]at{{4, valid, 1}, {5, suspended, 5}, {7, suspended, 5}, {8, valid, 8}}},
-		{"suspended again", []Event{ev(suspended, 1), ev(valid, 2), ev(suspended, 3)}, []at{{2, valid, 2}, {3, suspended, 3}}},
+		{
+			"suspended again",
+			[]Event{ev(suspended, 1), ev(valid, 2), ev(suspended, 3)},
+			[]at{{2, valid, 2}, {3, suspended, 3}},
+		},
 		{"lifted on the day it began", []Event{ev(suspended, 5), ev(valid, 5)}, []at{{5, valid, 5}}},
-		{"a late issue event lifts nothing", []Event{ev(suspended, 5), ev(valid, 1)}, []at{{3, valid, 1}, {6, suspended, 5}}},
-		{"late history with an activation lifts nothing", []Event{ev(suspended, 5), ev(inactive, 1), ev(valid, 2)}, []at{{1, inactive, 1}, {3, valid, 2}, {6, suspended, 5}}},
-		{"a suspension dated back holds", []Event{ev(valid, 8), ev(suspended, 5)}, []at{{6, suspended, 5}, {9, suspended, 5}}},
+		{
+			"a late issue event lifts nothing",
+			[]Event{ev(suspended, 5), ev(valid, 1)},
+			[]at{{3, valid, 1}, {6, suspended, 5}},
+		},
+		{
+			"late history with an activation lifts nothing",
+			[]Event{ev(suspended, 5), ev(inactive, 1), ev(valid, 2)},
+			[]at{{1, inactive, 1}, {3, valid, 2}, {6, suspended, 5}},
+		},
+		{
+			"a suspension dated back holds",
+			[]Event{ev(valid, 8), ev(suspended, 5)},
+			[]at{{6, suspended, 5}, {9, suspended, 5}},
+		},
 		{"and is lifted by a later word", []Event{ev(valid, 8), ev(suspended, 5), ev(valid, 6)}, []at{{9, valid, 6}}},
-		{"a final event stands", []Event{ev(revoked, 5), ev(valid, 8), ev(suspended, 9), ev(transferred, 10)}, []at{{4, 0, 0}, {20, revoked, 5}}},
-		{"a final event dated back", []Event{ev(valid, 8), ev(revoked, 2)}, []at{{1, 0, 0}, {3, revoked, 2}, {9, revoked, 2}}},
-		{"two final events: since the first day", []Event{ev(revoked, 5), ev(cancelled, 3)}, []at{{4, cancelled, 3}, {6, cancelled, 3}}},
-		{"two final events of one day: the first said", []Event{ev(revoked, 5), ev(cancelled, 5)}, []at{{6, revoked, 5}}},
+		{
+			"a final event stands",
+			[]Event{ev(revoked, 5), ev(valid, 8), ev(suspended, 9), ev(transferred, 10)},
+			[]at{{4, 0, 0}, {20, revoked, 5}},
+		},
+		{
+			"a final event dated back",
+			[]Event{ev(valid, 8), ev(revoked, 2)},
+			[]at{{1, 0, 0}, {3, revoked, 2}, {9, revoked, 2}},
+		},
+		{
+			"two final events: since the first day",
+			[]Event{ev(revoked, 5), ev(cancelled, 3)},
+			[]at{{4, cancelled, 3}, {6, cancelled, 3}},
+		},
+		{
+			"two final events of one day: the first said",
+			[]Event{ev(revoked, 5), ev(cancelled, 5)},
+			[]at{{6, revoked, 5}},
+		},
 		{"final after suspension", []Event{ev(suspended, 2), ev(revoked, 5)}, []at{{3, suspended, 2}, {6, revoked, 5}}},
 		{"corrected", []Event{ev(revoked, 5), ev(valid, 5, 1)}, []at{{4, 0, 0}, {5, valid, 5}, {9, valid, 5}}},
-		{"corrected from a later day on", []Event{ev(revoked, 5), ev(valid, 8, 1)}, []at{{7, revoked, 5}, {8, valid, 8}}},
+		{
+			"corrected from a later day on",
+			[]Event{ev(revoked, 5), ev(valid, 8, 1)},
+			[]at{{7, revoked, 5}, {8, valid, 8}},
+		},
 		{"corrected to another final status", []Event{ev(revoked, 5), ev(cancelled, 5, 1)}, []at{{6, cancelled, 5}}},
 		{"valid without naming the final event", []Event{ev(revoked, 5), ev(valid, 8)}, []at{{9, revoked, 5}}},
-		{"a correction of the wrong event", []Event{ev(suspended, 2), ev(revoked, 5), ev(valid, 8, 1)}, []at{{9, revoked, 5}}},
+		{
+			"a correction of the wrong event",
+			[]Event{ev(suspended, 2), ev(revoked, 5), ev(valid, 8, 1)},
+			[]at{{9, revoked, 5}},
+		},
 		{"a correction of nothing", []Event{ev(revoked, 5), ev(valid, 8, 7)}, []at{{9, revoked, 5}}},
-		{"a correction of one of two final events", []Event{ev(revoked, 5), ev(cancelled, 6), ev(valid, 8, 1)}, []at{{9, cancelled, 6}}},
-		{"both corrected", []Event{ev(revoked, 5), ev(cancelled, 6), ev(valid, 8, 1), ev(valid, 9, 2)}, []at{{8, cancelled, 6}, {9, valid, 9}}},
-		{"a correction corrected brings nothing back", []Event{ev(revoked, 5), ev(cancelled, 5, 1), ev(valid, 6, 2)}, []at{{9, valid, 6}}},
-		{"revoked again after a correction", []Event{ev(revoked, 5), ev(valid, 6, 1), ev(rescinded, 7)}, []at{{6, valid, 6}, {8, rescinded, 7}}},
-		{"a correction uncovers a suspension of a later day", []Event{ev(suspended, 6), ev(revoked, 7), ev(valid, 5, 2)}, []at{{9, suspended, 6}}},
-		{"a correction of a later event does not reach ahead", []Event{ev(valid, 1, 2), ev(revoked, 5)}, []at{{9, revoked, 5}}},
+		{
+			"a correction of one of two final events",
+			[]Event{ev(revoked, 5), ev(cancelled, 6), ev(valid, 8, 1)},
+			[]at{{9, cancelled, 6}},
+		},
+		{
+			"both corrected",
+			[]Event{ev(revoked, 5), ev(cancelled, 6), ev(valid, 8, 1), ev(valid, 9, 2)},
+			[]at{{8, cancelled, 6}, {9, valid, 9}},
+		},
+		{
+			"a correction corrected brings nothing back",
+			[]Event{ev(revoked, 5), ev(cancelled, 5, 1), ev(valid, 6, 2)},
+			[]at{{9, valid, 6}},
+		},
+		{
+			"revoked again after a correction",
+			[]Event{ev(revoked, 5), ev(valid, 6, 1), ev(rescinded, 7)},
+			[]at{{6, valid, 6}, {8, rescinded, 7}},
+		},
+		{
+			"a correction uncovers a suspension of a later day",
+			[]Event{ev(suspended, 6), ev(revoked, 7), ev(valid, 5, 2)},
+			[]at{{9, suspended, 6}},
+		},
+		{
+			"a correction of a later event does not reach ahead",
+			[]Event{ev(valid, 1, 2), ev(revoked, 5)},
+			[]at{{9, revoked, 5}},
+		},
 		{"a correction of itself", []Event{ev(revoked, 5, 1)}, []at{{9, revoked, 5}}},
 		{"a suspension taken back", []Event{ev(valid, 1), ev(suspended, 5), ev(valid, 2, 2)}, []at{{9, valid, 2}}},
-		{"transferred and called off", []Event{ev(valid, 1), ev(transferred, 5), ev(valid, 7)}, []at{{6, transferred, 5}, {8, valid, 7}}},
-		{"transferred and ended", []Event{ev(transferred, 5), ev(cancelled, 7)}, []at{{6, transferred, 5}, {8, cancelled, 7}}},
+		{
+			"transferred and called off",
+			[]Event{ev(valid, 1), ev(transferred, 5), ev(valid, 7)},
+			[]at{{6, transferred, 5}, {8, valid, 7}},
+		},
+		{
+			"transferred and ended",
+			[]Event{ev(transferred, 5), ev(cancelled, 7)},
+			[]at{{6, transferred, 5}, {8, cancelled, 7}},
+		},
 		{"other and back", []Event{ev(other, 5), ev(valid, 6)}, []at{{5, other, 5}, {6, valid, 6}}},
 		{"not active, then active", []Event{ev(inactive, 5), ev(valid, 6)}, []at{{5, inactive, 5}, {6, valid, 6}}},
-		{"two words that are not valid: the later day", []Event{ev(suspended, 6), ev(other, 5)}, []at{{5, other, 5}, {6, suspended, 6}}},
+		{
+			"two words that are not valid: the later day",
+			[]Event{ev(suspended, 6), ev(other, 5)},
+			[]at{{5, other, 5}, {6, suspended, 6}},
+		},
 	}
 	for _, tt := range tests {
 		entries := story(tt.events...)
@@ -133,18 +209,29 @@ func TestFoldLinks(t *testing.T) {
 		{"named only later", []Event{ev(StatusTransferred, 4), out}, nil, there},
 		{"pending, then suspended", []Event{out, ev(StatusSuspended, 6)}, nil, there},
 		{"called off", []Event{out, ev(StatusValid, 6)}, nil, nil},
-		{"called off, sent elsewhere", []Event{out, ev(StatusValid, 6), linked(ev(StatusTransferred, 7), nil, elsewhere)}, nil, elsewhere},
+		{
+			"called off, sent elsewhere",
+			[]Event{out, ev(StatusValid, 6), linked(ev(StatusTransferred, 7), nil, elsewhere)},
+			nil,
+			elsewhere,
+		},
 		{"ended after the transfer", []Event{out, ev(StatusCancelled, 7)}, nil, there},
 		{"ended, a late valid", []Event{out, ev(StatusCancelled, 7), ev(StatusValid, 8)}, nil, there},
 		{"superseded", []Event{linked(ev(StatusSuperseded, 5), nil, elsewhere)}, nil, elsewhere},
-		{"superseded by mistake", []Event{linked(ev(StatusSuperseded, 5), nil, elsewhere), ev(StatusValid, 5, 1)}, nil, nil},
+		{
+			"superseded by mistake",
+			[]Event{linked(ev(StatusSuperseded, 5), nil, elsewhere), ev(StatusValid, 5, 1)},
+			nil,
+			nil,
+		},
 		{"transferred by mistake", []Event{out, ev(StatusRevoked, 6, 1)}, nil, nil},
 		{"a word too old to be in force", []Event{ev(StatusSuspended, 7), out}, nil, nil},
 	}
 	for _, tt := range tests {
 		got := Fold(story(tt.events...), 9*day)
 		if got.Predecessor != tt.predecessor || got.Successor != tt.successor {
-			t.Errorf("%s: Fold = predecessor %v, successor %v, want %v, %v", tt.name, got.Predecessor, got.Successor, tt.predecessor, tt.successor)
+			t.Errorf("%s: Fold = predecessor %v, successor %v, want %v, %v",
+				tt.name, got.Predecessor, got.Successor, tt.predecessor, tt.successor)
 		}
 	}
 }
@@ -185,7 +272,10 @@ func TestFoldExpires(t *testing.T) {
 // unless an event of the same or a later day follows it.
 func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	statuses := []Status{StatusValid, StatusValid, StatusSuspended, StatusRevoked, StatusTransferred, StatusOther, StatusNotActive, StatusSuperseded}
+	statuses := []Status{
+		StatusValid, StatusValid, StatusSuspended, StatusRevoked, StatusTransferred, StatusOther,
+		StatusNotActive, StatusSuperseded,
+	}
 	validSeen := 0
 	finalSeen := 0
 	for range 20000 {
@@ -234,7 +324,8 @@ func TestFoldNeverReadsADoubtAsValid(t *testing.T) {
 		}
 	}
 	if validSeen < 1000 || finalSeen < 1000 {
-		t.Errorf("%d answers were valid and %d final, want at least 1000 each, or this test tries nothing", validSeen, finalSeen)
+		t.Errorf("%d answers were valid and %d final, want at least 1000 each, or this test tries nothing",
+			validSeen, finalSeen)
 	}
 }
 
@@ -254,7 +345,14 @@ func TestRevokedCertificatePrevails(t *testing.T) {
 func TestRenewalWithoutAnEnd(t *testing.T) {
 	var entries []Entry
 	for i, step := range []struct{ expires, want trust.Time }{{50, 50}, {0, 50}, {NoEnd, 0}, {60, 60}} {
-		entries = append(entries, Entry{Event: Event{Kind: KindCredential, Status: StatusValid, Effective: trust.Time(i + 1), Expires: step.expires}})
+		entries = append(entries, Entry{
+			Event: Event{
+				Kind:      KindCredential,
+				Status:    StatusValid,
+				Effective: trust.Time(i + 1),
+				Expires:   step.expires,
+			},
+		})
 		if got := Fold(entries, 10).Expires; got != step.want {
 			t.Errorf("Expires after event %d = %d, want %d", i, got, step.want)
 		}
@@ -263,9 +361,16 @@ func TestRenewalWithoutAnEnd(t *testing.T) {
 
 // A reader folds the histories under all subject keys of a licence together. The unread events of an Overflow may have a revocation.
 func TestOnlyAFinalEventReplacesAnOverflow(t *testing.T) {
-	for status, want := range map[Status]Status{StatusValid: StatusOther, StatusSuspended: StatusOther, StatusRevoked: StatusRevoked} {
+	for status, want := range map[Status]Status{
+		StatusValid:     StatusOther,
+		StatusSuspended: StatusOther,
+		StatusRevoked:   StatusRevoked,
+	} {
 		for _, position := range []uint64{0, 2} { // before and after the event
-			entries := append(story(ev(status, 5)), Overflow("A", KindCredential, subjectOf(2), EventRef{Position: position}, nil)...)
+			entries := append(
+				story(ev(status, 5)),
+				Overflow("A", KindCredential, subjectOf(2), EventRef{Position: position}, nil)...,
+			)
 			SortEntries(entries)
 			if got := Fold(entries, 9*day).Status; got != want {
 				t.Errorf("Fold(%s at position 1, an overflow at %d) = %s, want %s", status, position, got, want)

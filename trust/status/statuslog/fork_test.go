@@ -15,7 +15,10 @@ import (
 
 func leavesOf(n int, mark string) (leaves [][]byte) {
 	for i := range n {
-		leaves = append(leaves, statuslog.Leaf{Position: uint64(i), Recorded: 1000, Signed: []byte(mark + fmt.Sprint(i))}.Marshal())
+		leaves = append(
+			leaves,
+			statuslog.Leaf{Position: uint64(i), Recorded: 1000, Signed: []byte(mark + fmt.Sprint(i))}.Marshal(),
+		)
 	}
 	return leaves
 }
@@ -24,8 +27,8 @@ func leavesOf(n int, mark string) (leaves [][]byte) {
 func TestFindFork(t *testing.T) {
 	common := leavesOf(40, "a")
 	for _, test := range []struct{ common, a, b int }{
-		{0, 1, 1}, {0, 9, 30}, {1, 1, 1}, {7, 1, 2}, {8, 8, 3}, {16, 1, 24}, {31, 2, 9}, {32, 1, 1}, {40, 100, 1}, {40, 1, 100},
-		{0, 0, 0}, {0, 0, 5}, {5, 0, 0}, {5, 0, 40}, {33, 30, 0},
+		{0, 1, 1}, {0, 9, 30}, {1, 1, 1}, {7, 1, 2}, {8, 8, 3}, {16, 1, 24}, {31, 2, 9}, {32, 1, 1},
+		{40, 100, 1}, {40, 1, 100}, {0, 0, 0}, {0, 0, 5}, {5, 0, 0}, {5, 0, 40}, {33, 30, 0},
 	} {
 		log := func(more int, mark string) [][]byte {
 			return append(slices.Clone(common[:test.common]), leavesOf(test.common+more, mark)[test.common:]...)
@@ -48,7 +51,8 @@ func TestFindFork(t *testing.T) {
 			t.Errorf("FindFork(%+v) = %+v, want a fork: %v", test, fork, forked)
 		}
 		if fork != nil && (fork.Index != uint64(test.common) || fork.Check(left.Log, right.Log) != nil) {
-			t.Errorf("FindFork(%+v) = a fork at %d, Check() = %v, want one at %d that holds", test, fork.Index, fork.Check(left.Log, right.Log), test.common)
+			t.Errorf("FindFork(%+v) = a fork at %d, Check() = %v, want one at %d that holds",
+				test, fork.Index, fork.Check(left.Log, right.Log), test.common)
 		}
 	}
 }
@@ -61,8 +65,14 @@ func TestFindForkOfALiar(t *testing.T) {
 		want trust.RefusalCode
 	}{
 		"leaves of another log": {statuslogtest.Side(t, leavesOf(9, "b")).Leaf, trust.RootMismatch},
-		"no path":               {func(uint64) (statuslog.Inclusion, error) { return statuslog.Inclusion{Leaf: []byte{1}}, nil }, trust.Malformed},
-		"silence":               {func(uint64) (statuslog.Inclusion, error) { return statuslog.Inclusion{}, io.EOF }, "error"},
+		"no path": {
+			func(uint64) (statuslog.Inclusion, error) { return statuslog.Inclusion{Leaf: []byte{1}}, nil },
+			trust.Malformed,
+		},
+		"silence": {
+			func(uint64) (statuslog.Inclusion, error) { return statuslog.Inclusion{}, io.EOF },
+			"error",
+		},
 	} {
 		fork, err := statuslog.FindFork(honest, statuslog.LogSide{Log: honest.Log, Leaf: test.leaf})
 		if fork != nil || codeOf(err) != test.want {

@@ -70,8 +70,13 @@ func FuzzReadLeaf(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		l, err := ReadLeaf(b)
 		var general leafTriple
-		if err != nil && decode(b, &general, "a leaf") == nil && general.Position <= MaxNumber && general.Recorded > 0 &&
-			general.Recorded <= int64(maxTime) && len(general.Signed) > 0 && len(general.Signed) <= MaxBatchBytes {
+		if err != nil &&
+			decode(b, &general, "a leaf") == nil &&
+			general.Position <= MaxNumber &&
+			general.Recorded > 0 &&
+			general.Recorded <= int64(maxTime) &&
+			len(general.Signed) > 0 &&
+			len(general.Signed) <= MaxBatchBytes {
 			t.Fatalf("ReadLeaf(%x) = %v, but the general reader accepts it", b, err)
 		}
 		if err == nil && !bytes.Equal(l.Marshal(), b) {
@@ -103,7 +108,8 @@ func FuzzUnmarshalTree(f *testing.F) {
 		longer := tree.Clone()
 		longer.Append(nil)
 		if longer.Size() != tree.Size()+1 || tree.Root() != before {
-			t.Fatalf("tree %x: a clone that grew has size %d and changed the root: %v", b, longer.Size(), tree.Root() != before)
+			t.Fatalf("tree %x: a clone that grew has size %d and changed the root: %v",
+				b, longer.Size(), tree.Root() != before)
 		}
 	})
 }

@@ -92,7 +92,11 @@ func (s *SignedHeartbeat) VerifyUnder(l *list.List) (trust.KeyID, error) {
 	}
 	signers, err := s.envelope.Verify(HeartbeatType, keys, 1)
 	if err != nil {
-		return trust.KeyID{}, trust.Refuse(trust.BadSignature, "no status key of the authority %.40q signed the issuer heartbeat", s.Authority)
+		return trust.KeyID{}, trust.Refuse(
+			trust.BadSignature,
+			"no status key of the authority %.40q signed the issuer heartbeat",
+			s.Authority,
+		)
 	}
 	return signers[0], nil
 }

@@ -14,7 +14,14 @@ import (
 	"github.com/hutong-project/hutong/trust/trusttest"
 )
 
-var exampleHeartbeat = statuslog.Heartbeat{Version: 1, Province: "310000", Authority: "11310000MB0000000A", Generation: 1795334400, Time: 1795338000, Batch: 17}
+var exampleHeartbeat = statuslog.Heartbeat{
+	Version:    1,
+	Province:   "310000",
+	Authority:  "11310000MB0000000A",
+	Generation: 1795334400,
+	Time:       1795338000,
+	Batch:      17,
+}
 
 func TestOnlyTheAuthorityCanSignAHeartbeat(t *testing.T) {
 	own := trusttest.NewKey()
@@ -37,7 +44,10 @@ func TestOnlyTheAuthorityCanSignAHeartbeat(t *testing.T) {
 }
 
 func TestHeartbeatPageHasThePayload(t *testing.T) {
-	e := trusttest.Must(dsse.Parse(trusttest.Must(exampleHeartbeat.Sign(trusttest.NewKey())), statuslog.MaxHeartbeatBytes))
+	e := trusttest.Must(dsse.Parse(
+		trusttest.Must(exampleHeartbeat.Sign(trusttest.NewKey())),
+		statuslog.MaxHeartbeatBytes,
+	))
 	page := trusttest.Must(os.ReadFile("../../../docs/formats/issuer-heartbeat.md"))
 	if !strings.Contains(string(page), string(e.Payload)) {
 		t.Errorf("the page lacks the payload %s", e.Payload)

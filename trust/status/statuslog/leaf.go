@@ -27,9 +27,13 @@ func ReadLeaf(b []byte) (Leaf, error) {
 	t := leafTriple{Position: c.number(), Recorded: c.integer(), Signed: c.content(majorBytes)}
 	switch {
 	case !c.done():
-		return Leaf{}, trust.Refuse(trust.Malformed, "a leaf of a status log is not [position, recorded, batch] in the deterministic encoding")
+		return Leaf{}, trust.Refuse(
+			trust.Malformed,
+			"a leaf of a status log is not [position, recorded, batch] in the deterministic encoding",
+		)
 	case t.Position > MaxNumber:
-		return Leaf{}, trust.Refuse(trust.Malformed, "position %d of a leaf, want at most %d", t.Position, uint64(MaxNumber))
+		return Leaf{}, trust.Refuse(trust.Malformed, "position %d of a leaf, want at most %d",
+			t.Position, uint64(MaxNumber))
 	case t.Recorded <= 0 || t.Recorded > int64(maxTime):
 		return Leaf{}, trust.Refuse(trust.Malformed, "recorded time %d of a leaf is outside 1970 to 9999", t.Recorded)
 	case len(t.Signed) == 0:

@@ -18,7 +18,13 @@ func Overflow(authority string, kind Kind, subject trust.Subject, first EventRef
 		Ref:       first,
 		Authority: authority,
 		Recorded:  FirstEffective,
-		Event:     Event{Kind: kind, Subject: subject, Status: StatusOther, Effective: FirstEffective, SourceCode: overflowCode},
+		Event: Event{
+			Kind:       kind,
+			Subject:    subject,
+			Status:     StatusOther,
+			Effective:  FirstEffective,
+			SourceCode: overflowCode,
+		},
 	}}
 	if last != nil && (last.Status.Final() || kind == KindDispute) {
 		entries = append(entries, *last)

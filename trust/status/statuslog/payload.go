@@ -88,7 +88,8 @@ func decode(b []byte, v any, what string) error {
 		return trust.Refuse(trust.Malformed, "reading %s: %.200s", what, err)
 	}
 	if !bytes.Equal(encode(v), b) {
-		return trust.Refuse(trust.Malformed, "%s is not in the deterministic encoding, or a required field is missing", what)
+		return trust.Refuse(trust.Malformed, "%s is not in the deterministic encoding, or a required field is missing",
+			what)
 	}
 	return nil
 }
@@ -155,7 +156,8 @@ func decodeBatch(payload []byte) (Batch, error) {
 
 func (m *eventMap) into(e *Event, i int) error {
 	if len(m.Subject) != trust.HashSize {
-		return trust.Refuse(trust.Malformed, "subject of event %d has %d bytes, want %d", i, len(m.Subject), trust.HashSize)
+		return trust.Refuse(trust.Malformed, "subject of event %d has %d bytes, want %d",
+			i, len(m.Subject), trust.HashSize)
 	}
 	*e = Event{
 		Kind:       Kind(m.Kind),
@@ -172,7 +174,8 @@ func (m *eventMap) into(e *Event, i int) error {
 	if len(m.Licence) == trust.HashSize {
 		e.Licence = new(trust.Subject(m.Licence))
 	} else if m.Licence != nil {
-		return trust.Refuse(trust.Malformed, "licence of event %d has %d bytes, want %d", i, len(m.Licence), trust.HashSize)
+		return trust.Refuse(trust.Malformed, "licence of event %d has %d bytes, want %d",
+			i, len(m.Licence), trust.HashSize)
 	}
 	var err error
 	if e.Predecessor, err = m.Predecessor.link(i); err != nil {
@@ -194,7 +197,8 @@ func (p *linkPair) link(i int) (*Link, error) {
 		return nil, nil
 	}
 	if len(p.Subject) != trust.HashSize {
-		return nil, trust.Refuse(trust.Malformed, "link of event %d has a subject of %d bytes, want %d", i, len(p.Subject), trust.HashSize)
+		return nil, trust.Refuse(trust.Malformed, "link of event %d has a subject of %d bytes, want %d",
+			i, len(p.Subject), trust.HashSize)
 	}
 	return &Link{Province: trust.Province(p.Province), Subject: trust.Subject(p.Subject)}, nil
 }

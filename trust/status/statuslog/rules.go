@@ -19,7 +19,8 @@ const (
 // Check validates a single batch, as Sign and ReadBatch do. It returns Malformed or Contradiction.
 func (b *Batch) Check() error {
 	if !b.Province.Valid() {
-		return trust.Refuse(trust.Malformed, "province %.20q of a status batch is not a province code", string(b.Province))
+		return trust.Refuse(trust.Malformed, "province %.20q of a status batch is not a province code",
+			string(b.Province))
 	}
 	if err := checkAuthority(b.Authority); err != nil {
 		return err
@@ -65,7 +66,8 @@ func (b *Batch) checkContradictions() error {
 		e := &b.Events[i]
 		m := moment{e.Kind, e.Subject, e.Effective}
 		if first, twice := seen[m]; twice {
-			return trust.Refuse(trust.Contradiction, "events %d and %d have the same subject and effective time", first, i)
+			return trust.Refuse(trust.Contradiction, "events %d and %d have the same subject and effective time",
+				first, i)
 		}
 		seen[m] = i
 	}
@@ -102,25 +104,46 @@ func (e *Event) check(home trust.Province, i int) error {
 	case e.Subject.IsZero():
 		return trust.Refuse(trust.Malformed, "subject of event %d is all zeros", i)
 	case e.Effective.IsZero() || e.Effective < minTime || e.Effective > maxTime:
-		return trust.Refuse(trust.Malformed, "effective %d of event %d, want a time in the years 1 to 9999 other than zero", int64(e.Effective), i)
+		return trust.Refuse(
+			trust.Malformed,
+			"effective %d of event %d, want a time in the years 1 to 9999 other than zero",
+			int64(e.Effective), i,
+		)
 	case e.Expires < minTime || e.Expires > maxTime:
-		return trust.Refuse(trust.Malformed, "expires %d of event %d is outside the years 1 to 9999", int64(e.Expires), i)
+		return trust.Refuse(trust.Malformed, "expires %d of event %d is outside the years 1 to 9999",
+			int64(e.Expires), i)
 	case e.Reason != "" && !plainText(e.Reason, MaxReasonBytes):
-		return trust.Refuse(trust.Malformed, "reason of event %d, want UTF-8 without control or direction characters, at most %d bytes", i, MaxReasonBytes)
+		return trust.Refuse(
+			trust.Malformed,
+			"reason of event %d, want UTF-8 without control or direction characters, at most %d bytes",
+			i, MaxReasonBytes,
+		)
 	case e.SourceCode != "" && !plainText(e.SourceCode, MaxSourceCodeBytes):
-		return trust.Refuse(trust.Malformed, "source code of event %d, want UTF-8 without control or direction characters, at most %d bytes", i, MaxSourceCodeBytes)
+		return trust.Refuse(
+			trust.Malformed,
+			"source code of event %d, want UTF-8 without control or direction characters, at most %d bytes",
+			i, MaxSourceCodeBytes,
+		)
 	}
 	if e.Kind == KindCRL {
 		return e.checkCRL(i)
 	}
-	if (e.Kind == KindIssuance || e.Kind == KindAffirmation) && (e.Status != StatusValid || e.Predecessor != nil || e.Corrects != nil) {
-		return trust.Refuse(trust.Malformed, "event %d of kind %s, want status valid and no link or correction", i, e.Kind)
+	if (e.Kind == KindIssuance || e.Kind == KindAffirmation) &&
+		(e.Status != StatusValid || e.Predecessor != nil || e.Corrects != nil) {
+		return trust.Refuse(trust.Malformed, "event %d of kind %s, want status valid and no link or correction",
+			i, e.Kind)
 	}
 	if e.Kind == KindFile && !e.Expires.IsZero() {
 		return trust.Refuse(trust.Malformed, "event %d of kind file has expires, which belongs in the affirmation", i)
 	}
-	if e.Licence != nil && ((e.Kind != KindAffirmation && e.Kind != KindCredential) || e.Status != StatusValid || e.Licence.IsZero()) {
-		return trust.Refuse(trust.Malformed, "event %d of kind %s names a licence, want an affirmation or a valid credential, and a subject other than zero", i, e.Kind)
+	if e.Licence != nil &&
+		((e.Kind != KindAffirmation && e.Kind != KindCredential) || e.Status != StatusValid || e.Licence.IsZero()) {
+		return trust.Refuse(
+			trust.Malformed,
+			"event %d of kind %s names a licence, want an affirmation or a valid credential, and a subject other than zero",
+			i,
+			e.Kind,
+		)
 	}
 	return e.checkLinks(home, i)
 }
@@ -131,13 +154,15 @@ func (e *Event) checkLinks(home trust.Province, i int) error {
 		return trust.Refuse(trust.Malformed, "event %d has a predecessor and status %s, want status valid", i, e.Status)
 	}
 	if e.Successor != nil && e.Status != StatusTransferred && e.Status != StatusSuperseded {
-		return trust.Refuse(trust.Malformed, "event %d has a successor and status %s, want transferred or superseded", i, e.Status)
+		return trust.Refuse(trust.Malformed, "event %d has a successor and status %s, want transferred or superseded",
+			i, e.Status)
 	}
 	for _, link := range []*Link{e.Predecessor, e.Successor} {
 		switch {
 		case link == nil:
 		case !link.Province.Valid():
-			return trust.Refuse(trust.Malformed, "link of event %d: %.20q is not a province code", i, string(link.Province))
+			return trust.Refuse(trust.Malformed, "link of event %d: %.20q is not a province code",
+				i, string(link.Province))
 		case link.Subject.IsZero():
 			return trust.Refuse(trust.Malformed, "link of event %d: the subject is all zeros", i)
 		case link.Province == home && link.Subject == e.Subject:
@@ -145,7 +170,8 @@ func (e *Event) checkLinks(home trust.Province, i int) error {
 		}
 	}
 	if c := e.Corrects; c != nil && (c.Position > MaxNumber || c.Index >= MaxEvents) {
-		return trust.Refuse(trust.Malformed, "event %d corrects position %d index %d, which no log can have", i, c.Position, c.Index)
+		return trust.Refuse(trust.Malformed, "event %d corrects position %d index %d, which no log can have",
+			i, c.Position, c.Index)
 	}
 	return nil
 }
@@ -161,7 +187,11 @@ func (e *Event) checkCRL(i int) error {
 		return trust.Refuse(trust.Malformed, "event %d of kind crl has a link or a correction", i)
 	}
 	if strings.Trim(e.SourceCode, "0123456789") != "" {
-		return trust.Refuse(trust.Malformed, "source code of event %d of kind crl, want the CRL's number in decimal digits", i)
+		return trust.Refuse(
+			trust.Malformed,
+			"source code of event %d of kind crl, want the CRL's number in decimal digits",
+			i,
+		)
 	}
 	return nil
 }
@@ -170,11 +200,13 @@ func (e *Event) checkCRL(i int) error {
 func (b *Batch) CheckTime(now trust.Time, skew time.Duration) error {
 	limit := now.Add(skew)
 	if b.Time > limit {
-		return trust.Refuse(trust.FromFuture, "time %s of the status batch is later than %s, want at most %s ahead", b.Time, now, skew)
+		return trust.Refuse(trust.FromFuture, "time %s of the status batch is later than %s, want at most %s ahead",
+			b.Time, now, skew)
 	}
 	for i := range b.Events {
 		if t := b.Events[i].Effective; t > limit {
-			return trust.Refuse(trust.FromFuture, "effective %s of event %d is later than %s, want at most %s ahead", t, i, now, skew)
+			return trust.Refuse(trust.FromFuture, "effective %s of event %d is later than %s, want at most %s ahead",
+				t, i, now, skew)
 		}
 	}
 	return nil
@@ -207,7 +239,8 @@ func (e *Event) whyRejected() string {
 	switch {
 	case !e.Expires.IsZero() && e.Expires <= e.Effective:
 		return "expires is not after effective; leave it out where there is no such date"
-	case (e.Kind == KindCredential || e.Kind == KindSeal || e.Kind.OfFile()) && e.Effective < FirstEffective: // CAs may use any revocation date
+	case (e.Kind == KindCredential || e.Kind == KindSeal || e.Kind.OfFile()) && e.Effective < FirstEffective:
+		// CAs may use any revocation date
 		return "effective is before 1970-01-02; leave it out where there is no such date"
 	}
 	return ""
@@ -217,7 +250,8 @@ func (e *Event) whyRejected() string {
 func (b *Batch) CheckPosition(position uint64) error {
 	for i := range b.Events {
 		if c := b.Events[i].Corrects; c != nil && c.Position >= position {
-			return trust.Refuse(trust.Malformed, "event %d corrects position %d, want one below %d", i, c.Position, position)
+			return trust.Refuse(trust.Malformed, "event %d corrects position %d, want one below %d",
+				i, c.Position, position)
 		}
 	}
 	return nil
@@ -226,7 +260,11 @@ func (b *Batch) CheckPosition(position uint64) error {
 // checkAuthority validates the code of an authority. It is lenient: the trust list decides which authorities exist.
 func checkAuthority(s string) error {
 	if s == "" || !plainText(s, MaxAuthorityBytes) {
-		return trust.Refuse(trust.Malformed, "authority of %d bytes, want 1 to %d bytes of UTF-8 without control or direction characters", len(s), MaxAuthorityBytes)
+		return trust.Refuse(
+			trust.Malformed,
+			"authority of %d bytes, want 1 to %d bytes of UTF-8 without control or direction characters",
+			len(s), MaxAuthorityBytes,
+		)
 	}
 	return nil
 }

@@ -132,7 +132,10 @@ func ReadEvent(b []byte) (e Event, size int, err error) {
 	c := cursor{input: b}
 	c.event(&e, &e)
 	if c.failed {
-		return Event{}, 0, trust.Refuse(trust.Malformed, "the bytes do not start with an event in the deterministic encoding")
+		return Event{}, 0, trust.Refuse(
+			trust.Malformed,
+			"the bytes do not start with an event in the deterministic encoding",
+		)
 	}
 	return e, c.at, nil
 }

@@ -51,7 +51,14 @@ func edgeBatches() (all []*Batch) {
 	extended := batchOf(1)
 	extended.Extensions = trust.Extensions{"b": {1}, "c": {2, 3}, "aa": {4}}
 	return append(all, batchOf(2), extended,
-		&Batch{Province: "310000", Authority: DisputeAuthority, Number: 1 << 32, Time: monday, Operator: true, Events: []Event{dispute}})
+		&Batch{
+			Province:  "310000",
+			Authority: DisputeAuthority,
+			Number:    1 << 32,
+			Time:      monday,
+			Operator:  true,
+			Events:    []Event{dispute},
+		})
 }
 
 // readersAgree compares ReadBatch with the general reader, and reports whether they accept raw.
@@ -72,7 +79,10 @@ func readersAgree(t *testing.T, raw []byte) bool {
 	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("ReadBatch(%x) = %+v, the general reader says %+v", raw, got, want)
 	}
-	if !bytes.Equal(append(signedPrefix(got.protected, got.payload), got.payload...), toBeSigned(want.protected, want.payload)) {
+	if !bytes.Equal(
+		append(signedPrefix(got.protected, got.payload), got.payload...),
+		toBeSigned(want.protected, want.payload),
+	) {
 		t.Fatalf("the signature of %x has the wrong input", raw)
 	}
 	for i := range want.Events {
@@ -103,7 +113,10 @@ func FuzzReadersAgree(f *testing.F) {
 func eachEdit(b []byte, f func([]byte)) {
 	for i, old := range b {
 		f(b[:i])
-		edits := [][]byte{{}, {0}, {0xf6}, {old + 1}, {old - 1}, {old&0xe0 | 24, old & 31}, {old + 1, 0}, {old + 1, 0, 0}, {old + 1, 0, 0, 0, 0}, {old, 0}}
+		edits := [][]byte{
+			{}, {0}, {0xf6}, {old + 1}, {old - 1}, {old&0xe0 | 24, old & 31}, {old + 1, 0}, {old + 1, 0, 0},
+			{old + 1, 0, 0, 0, 0}, {old, 0},
+		}
 		for bit := range 8 {
 			edits = append(edits, []byte{old ^ 1<<bit})
 		}

@@ -42,7 +42,10 @@ func NamedSeal(id, name string) (trust.Subject, error) {
 	case id == "":
 		return trust.Subject{}, trust.Refuse(trust.Malformed, "the seal's esID is missing")
 	case !IsSealCode(id) && strings.TrimSpace(name) == "":
-		return trust.Subject{}, trust.Refuse(trust.Malformed, "the esID is not a seal code of 14 digits, so the seal's name is needed too")
+		return trust.Subject{}, trust.Refuse(
+			trust.Malformed,
+			"the esID is not a seal code of 14 digits, so the seal's name is needed too",
+		)
 	}
 	return SealSubject(id, name), nil
 }

@@ -14,10 +14,14 @@ type Kind uint8
 const (
 	KindCredential  Kind = 1
 	KindCertificate Kind = 2
-	KindSeal        Kind = 3 // an electronic seal (电子印章); see SealSubject
-	KindCRL         Kind = 4 // an imported CRL of a CA; see CRLAuthority
-	KindDispute     Kind = 5 // an objection (异议) to a credential; it never affects the status
-	KindIssuance    Kind = 6 // the signed content of a credential; it proves the age of that content and never affects the status
+	// an electronic seal (电子印章); see SealSubject
+	KindSeal Kind = 3
+	// an imported CRL of a CA; see CRLAuthority
+	KindCRL Kind = 4
+	// an objection (异议) to a credential; it never affects the status
+	KindDispute Kind = 5
+	// the signed content of a credential; it proves the age of that content and never affects the status
+	KindIssuance Kind = 6
 
 	// KindFile is the status of a signed range of a sealed file; see FileSubject. Its status valid only lifts another.
 	KindFile Kind = 7
@@ -53,7 +57,11 @@ func (k Kind) String() string {
 // ParseKind parses the kind of an authority's new event.
 func ParseKind(s string) (k Kind, err error) {
 	if k.UnmarshalText([]byte(s)) != nil || k == KindCRL || k == KindDispute {
-		return 0, trust.Refuse(trust.Malformed, "kind %.40q, want credential, certificate, seal, issuance, file or affirmation", s)
+		return 0, trust.Refuse(
+			trust.Malformed,
+			"kind %.40q, want credential, certificate, seal, issuance, file or affirmation",
+			s,
+		)
 	}
 	return k, nil
 }
@@ -149,7 +157,11 @@ func ParseStatus(s string) (Status, error) {
 	if v, ok := parsed[s]; ok && v.Known() && !v.ofDispute() {
 		return v, nil
 	}
-	return 0, trust.Refuse(trust.Malformed, "status %.40q, want a word such as revoked or 吊销, or a code of certState, 01 to 07 or 99", s)
+	return 0, trust.Refuse(
+		trust.Malformed,
+		"status %.40q, want a word such as revoked or 吊销, or a code of certState, 01 to 07 or 99",
+		s,
+	)
 }
 
 // Known reports whether an event may have the status s.

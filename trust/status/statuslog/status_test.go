@@ -46,14 +46,22 @@ func TestParseStatus(t *testing.T) {
 			t.Errorf("ParseStatus(%q) = %v, %v, want %v", form, got, err, want)
 		}
 	}
-	for _, form := range []string{"", "none", "Valid", "VALID", " valid", "08", "1", "7", "99 ", "00", "延续", "无", "canceled", "expired"} {
+	for _, form := range []string{
+		"", "none", "Valid", "VALID", " valid", "08", "1", "7", "99 ", "00", "延续", "无", "canceled", "expired",
+	} {
 		_, err := ParseStatus(form)
 		checkRefusal(t, "ParseStatus of "+form, err, trust.Malformed, "status")
 	}
 }
 
 func TestStatusWords(t *testing.T) {
-	final := map[Status]bool{StatusRescinded: true, StatusCancelled: true, StatusLapsed: true, StatusRevoked: true, StatusSuperseded: true}
+	final := map[Status]bool{
+		StatusRescinded:  true,
+		StatusCancelled:  true,
+		StatusLapsed:     true,
+		StatusRevoked:    true,
+		StatusSuperseded: true,
+	}
 	known := 0
 	for i := range 256 {
 		s := Status(i)
@@ -82,7 +90,8 @@ func TestStatusWords(t *testing.T) {
 		t.Errorf("%d statuses are known, want 12", known)
 	}
 	if Status(0).String() != "none" || Status(0).Chinese() != "无" || Status(50).String() != "status 50" {
-		t.Errorf("Status(0), Status(50) = %q, %q, %q, want none, 无, status 50", Status(0), Status(0).Chinese(), Status(50))
+		t.Errorf("Status(0), Status(50) = %q, %q, %q, want none, 无, status 50",
+			Status(0), Status(0).Chinese(), Status(50))
 	}
 }
 
@@ -121,13 +130,15 @@ func TestStatusInJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	exact := `{"kind":"seal","status":"revoked","link":{"province":"330000","subject":"` + want.Link.Subject.String() + `"}}`
+	exact := `{"kind":"seal","status":"revoked","link":{"province":"330000","subject":"` +
+		want.Link.Subject.String() + `"}}`
 	if string(text) != exact {
 		t.Errorf("Marshal = %s, want %s", text, exact)
 	}
 	for _, word := range []string{"revoked", "吊销", "07"} {
 		var got form
-		text := `{"kind":"seal","status":"` + word + `","link":{"province":"330000","subject":"` + want.Link.Subject.String() + `"}}`
+		text := `{"kind":"seal","status":"` + word + `","link":{"province":"330000","subject":"` +
+			want.Link.Subject.String() + `"}}`
 		if err := strictjson.Unmarshal([]byte(text), &got); err != nil || got != want {
 			t.Errorf("Unmarshal(%s) = %+v, %v, want %+v", text, got, err, want)
 		}

@@ -20,8 +20,16 @@ func TestSubjectKnownAnswers(t *testing.T) {
 		want string
 	}{
 		{"HandleSubject", HandleSubject(handle), "dd47ef4b1f30f43014fdea85a411b5f33c5bad1c01eefda1ef887c211965b2e0"},
-		{"IdentifierSubject", IdentifierSubject([]byte("subject key"), "1.2.156.3005.2.11100000000013338W001.X"), "387433c35246802a1ada37930a169cd69bb9928e5ceb705a12d52389aa2c563b"},
-		{"CertificateSubject", CertificateSubject(certs.Name("0\x02xx"), []byte("\x02\x01\x05")), "7c31978eb4786f4907a18f3e04d5d44b03e4e1c33f2c093848efb54b2d98fe87"},
+		{
+			"IdentifierSubject",
+			IdentifierSubject([]byte("subject key"), "1.2.156.3005.2.11100000000013338W001.X"),
+			"387433c35246802a1ada37930a169cd69bb9928e5ceb705a12d52389aa2c563b",
+		},
+		{
+			"CertificateSubject",
+			CertificateSubject(certs.Name("0\x02xx"), []byte("\x02\x01\x05")),
+			"7c31978eb4786f4907a18f3e04d5d44b03e4e1c33f2c093848efb54b2d98fe87",
+		},
 	}
 	for _, tt := range tests {
 		if tt.got.String() != tt.want {
@@ -33,7 +41,12 @@ func TestSubjectKnownAnswers(t *testing.T) {
 // A CA has one series of CRLs for each of its keys, whatever certificate it has for it.
 func TestCRLSubject(t *testing.T) {
 	made := func(name string, key *sm2sig.PrivateKey) *certs.Certificate {
-		der, err := certs.SelfSigned(rand.Reader, certs.Template{CommonName: name, NotBefore: 1, NotAfter: 2, CA: true}, key)
+		der, err := certs.SelfSigned(rand.Reader, certs.Template{
+			CommonName: name,
+			NotBefore:  1,
+			NotAfter:   2,
+			CA:         true,
+		}, key)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -31,7 +31,12 @@ func TestSubjectKey(t *testing.T) {
 	if _, err := NewSubjectKey(strings.NewReader("short")); err == nil {
 		t.Error("NewSubjectKey from too little randomness = no error")
 	}
-	for _, bad := range [][]byte{nil, make([]byte, SubjectKeySize), bytes.Repeat([]byte{1}, SubjectKeySize-1), bytes.Repeat([]byte{1}, SubjectKeySize+1)} {
+	for _, bad := range [][]byte{
+		nil,
+		make([]byte, SubjectKeySize),
+		bytes.Repeat([]byte{1}, SubjectKeySize-1),
+		bytes.Repeat([]byte{1}, SubjectKeySize+1),
+	} {
 		refusal, ok := trust.AsRefusal(func() error {
 			_, err := ReadSubjectKey(bad)
 			return err

@@ -42,15 +42,20 @@ func (s *Subtree) End() uint64 { return (s.Index + 1) << s.Level }
 // derived from the path. Refusals: Malformed (outside the log, or a wrong number of leaves or hashes) and RootMismatch.
 func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err error) {
 	if !contains(size, s.Level, s.Index) {
-		return nil, trust.Refuse(trust.Malformed, "subtree %d of level %d in a log of %d leaves", s.Index, s.Level, size)
+		return nil, trust.Refuse(trust.Malformed, "subtree %d of level %d in a log of %d leaves",
+			s.Index, s.Level, size)
 	}
 	if want := uint64(1) << s.Level; uint64(len(s.Leaves)) != want {
-		return nil, trust.Refuse(trust.Malformed, "subtree of level %d with %d leaves, want %d", s.Level, len(s.Leaves), want)
+		return nil, trust.Refuse(trust.Malformed, "subtree of level %d with %d leaves, want %d",
+			s.Level, len(s.Leaves), want)
 	}
 	steps := climb(s.Level, s.Index, size)
 	if len(s.Path) != len(steps) {
-		return nil, trust.Refuse(trust.Malformed, "path of %d hashes from subtree %d of level %d in a log of %d leaves, want %d",
-			len(s.Path), s.Index, s.Level, size, len(steps))
+		return nil, trust.Refuse(
+			trust.Malformed,
+			"path of %d hashes from subtree %d of level %d in a log of %d leaves, want %d",
+			len(s.Path), s.Index, s.Level, size, len(steps),
+		)
 	}
 	hash := perfectRoot(s.Leaves)
 	var left [][]byte // of the tree before, right to left
@@ -63,12 +68,15 @@ func (s *Subtree) Verify(size uint64, root trust.Digest) (before *Tree, err erro
 		left = append(left, s.Path[i][:])
 	}
 	if hash != root {
-		return nil, trust.Refuse(trust.RootMismatch, "leaves %d to %d of %d give root %s, want %s", s.Start(), s.End(), size, hash.Short(), root.Short())
+		return nil, trust.Refuse(trust.RootMismatch, "leaves %d to %d of %d give root %s, want %s",
+			s.Start(), s.End(), size, hash.Short(), root.Short())
 	}
 	slices.Reverse(left)
 	edge, err := ranges.NewRange(0, s.Start(), left)
 	if err != nil {
-		panic(fmt.Sprintf("statuslog: the %d left siblings of subtree %d of level %d: %v", len(left), s.Index, s.Level, err)) // one for each bit of Index
+		// one for each bit of Index
+		panic(fmt.Sprintf("statuslog: the %d left siblings of subtree %d of level %d: %v",
+			len(left), s.Index, s.Level, err))
 	}
 	return &Tree{edge: edge}, nil
 }

@@ -105,13 +105,31 @@ func TestSubtreeVerifyRefuses(t *testing.T) {
 		want   trust.RefusalCode
 	}{
 		{"nothing changed", func(*Subtree) {}, 45, root, ""},
-		{"a leaf changed", func(s *Subtree) { s.Leaves[2] = append(bytes.Clone(s.Leaves[2]), 0) }, 45, root, trust.RootMismatch},
-		{"two leaves swapped", func(s *Subtree) { s.Leaves[0], s.Leaves[1] = s.Leaves[1], s.Leaves[0] }, 45, root, trust.RootMismatch},
+		{
+			"a leaf changed",
+			func(s *Subtree) { s.Leaves[2] = append(bytes.Clone(s.Leaves[2]), 0) },
+			45,
+			root,
+			trust.RootMismatch,
+		},
+		{
+			"two leaves swapped",
+			func(s *Subtree) { s.Leaves[0], s.Leaves[1] = s.Leaves[1], s.Leaves[0] },
+			45,
+			root,
+			trust.RootMismatch,
+		},
 		{"a leaf twice", func(s *Subtree) { s.Leaves[1] = s.Leaves[0] }, 45, root, trust.RootMismatch},
 		{"a leaf missing", func(s *Subtree) { s.Leaves = s.Leaves[:3] }, 45, root, trust.Malformed},
 		{"a leaf too many", func(s *Subtree) { s.Leaves = append(s.Leaves, leaves[28]) }, 45, root, trust.Malformed},
 		{"no leaves", func(s *Subtree) { s.Leaves = nil }, 45, root, trust.Malformed},
-		{"leaves of the next place", func(s *Subtree) { s.Leaves = slices.Clone(leaves[28:32]) }, 45, root, trust.RootMismatch},
+		{
+			"leaves of the next place",
+			func(s *Subtree) { s.Leaves = slices.Clone(leaves[28:32]) },
+			45,
+			root,
+			trust.RootMismatch,
+		},
 		{"another place", func(s *Subtree) { s.Index = 7 }, 45, root, trust.RootMismatch},
 		{"another level", func(s *Subtree) {
 			s.Level = 1

@@ -59,7 +59,8 @@ func (t *Tree) AppendNoting(leaf []byte, note func(Node)) {
 		}
 	}
 	if err := t.edge.Append(h[:], visit); err != nil {
-		panic(fmt.Sprintf("statuslog: appending leaf %d: %v", t.Size(), err)) // UnmarshalTree rejects edges that could cause this
+		// UnmarshalTree rejects edges that could cause this
+		panic(fmt.Sprintf("statuslog: appending leaf %d: %v", t.Size(), err))
 	}
 }
 
@@ -100,7 +101,8 @@ func (t *Tree) ExtendNoting(leaves [][]byte, size uint64, root trust.Digest, not
 		longer.AppendNoting(leaf, note)
 	}
 	if got := longer.Root(); got != root {
-		return nil, trust.Refuse(trust.RootMismatch, "root of %d leaves is %s, want %s", size, got.Short(), root.Short())
+		return nil, trust.Refuse(trust.RootMismatch, "root of %d leaves is %s, want %s",
+			size, got.Short(), root.Short())
 	}
 	return longer, nil
 }
@@ -132,7 +134,8 @@ func UnmarshalTree(b []byte) (*Tree, error) {
 	}
 	rest := b[9:]
 	if want := bits.OnesCount64(size) * trust.HashSize; len(rest) != want {
-		return nil, trust.Refuse(trust.Malformed, "stored tree of %d leaves has %d bytes of hashes, want %d", size, len(rest), want)
+		return nil, trust.Refuse(trust.Malformed, "stored tree of %d leaves has %d bytes of hashes, want %d",
+			size, len(rest), want)
 	}
 	edge, err := ranges.NewRange(0, size, slices.Collect(slices.Chunk(bytes.Clone(rest), trust.HashSize)))
 	if err != nil {

@@ -134,7 +134,8 @@ func TestExtend(t *testing.T) {
 		longer, err := base.Extend(tt.leaves, tt.size, tt.root)
 		checkRefusal(t, "Extend with "+tt.name, err, tt.want, "")
 		if err == nil && (longer.Size() != tt.size || longer.Root() != tt.root) {
-			t.Errorf("Extend with %s = size %d, root %s, want %d, %s", tt.name, longer.Size(), longer.Root(), tt.size, tt.root)
+			t.Errorf("Extend with %s = size %d, root %s, want %d, %s",
+				tt.name, longer.Size(), longer.Root(), tt.size, tt.root)
 		}
 		if base.Size() != 5 || base.Root() != rootOf5 {
 			t.Errorf("Extend with %s changed the tree it started from", tt.name)

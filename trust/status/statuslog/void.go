@@ -4,7 +4,8 @@ import "slices"
 
 // Adverse reports whether e states a status against a credential, a file, a certificate or a seal.
 func (e *Event) Adverse() bool {
-	return (e.Kind == KindCredential || e.Kind == KindFile || e.Kind == KindCertificate || e.Kind == KindSeal) && e.Status != StatusValid
+	return (e.Kind == KindCredential || e.Kind == KindFile || e.Kind == KindCertificate || e.Kind == KindSeal) &&
+		e.Status != StatusValid
 }
 
 // CanBeVoid reports whether e is kept as a void entry when it stops counting: it is adverse, limits or has a link.
@@ -12,7 +13,10 @@ func (e *Event) CanBeVoid() bool { return e.Adverse() || e.Limits() || e.Licence
 
 // Limits reports whether e is a valid event that ends a licence at some time.
 func (e *Event) Limits() bool {
-	return e.Status == StatusValid && (e.Kind == KindCredential || e.Kind == KindAffirmation) && !e.Expires.IsZero() && e.Expires != NoEnd
+	return e.Status == StatusValid &&
+		(e.Kind == KindCredential || e.Kind == KindAffirmation) &&
+		!e.Expires.IsZero() &&
+		e.Expires != NoEnd
 }
 
 // statesEnd reports whether e says when its subject ends, or that it does not.
@@ -42,8 +46,14 @@ func (e *Entry) hasLinkOf(other *Entry) bool {
 
 // Repeats reports whether e is the event of other again, at any position.
 func (e *Entry) Repeats(other *Entry) bool {
-	return e.Authority == other.Authority && e.Number == other.Number && e.Kind == other.Kind && e.Subject == other.Subject &&
-		e.Status == other.Status && e.Effective == other.Effective && (e.Status != StatusValid || e.Expires == other.Expires) && e.hasLinkOf(other)
+	return e.Authority == other.Authority &&
+		e.Number == other.Number &&
+		e.Kind == other.Kind &&
+		e.Subject == other.Subject &&
+		e.Status == other.Status &&
+		e.Effective == other.Effective &&
+		(e.Status != StatusValid || e.Expires == other.Expires) &&
+		e.hasLinkOf(other)
 }
 
 // Restates reports whether e follows the valid entry other, and has its end and its link. Then other leaves no doubt that e would not.

@@ -8,7 +8,11 @@ import (
 
 func TestVoidEntriesLeaveADoubt(t *testing.T) {
 	entry := func(position uint64, recorded trust.Time, s Status, effective trust.Time) Entry {
-		return Entry{Ref: EventRef{Position: position}, Recorded: recorded, Event: Event{Kind: KindCredential, Status: s, Effective: effective}}
+		return Entry{
+			Ref:      EventRef{Position: position},
+			Recorded: recorded,
+			Event:    Event{Kind: KindCredential, Status: s, Effective: effective},
+		}
 	}
 	void := func(e Entry) Entry {
 		e.Void = true
@@ -23,17 +27,26 @@ func TestVoidEntriesLeaveADoubt(t *testing.T) {
 		entries []Entry
 		want    Status
 	}{
-		"alone":                             {[]Entry{revoked}, StatusInDoubt},
-		"not effective yet":                 {[]Entry{void(entry(5, 50, StatusRevoked, 101))}, 0},
-		"after valid":                       {[]Entry{entry(4, 50, StatusValid, 50), revoked}, StatusInDoubt},
-		"before valid":                      {[]Entry{revoked, entry(6, 50, StatusValid, 40)}, StatusValid},
-		"before a backdated valid":          {[]Entry{revoked, entry(6, 60, StatusValid, 39)}, StatusInDoubt},
-		"one of two is settled":             {[]Entry{revoked, entry(6, 60, StatusValid, 60), void(entry(7, 70, StatusSuspended, 1))}, StatusInDoubt},
-		"stated again":                      {[]Entry{revoked, entry(6, 60, StatusRevoked, 40)}, StatusRevoked},
-		"beside a suspension":               {[]Entry{entry(4, 40, StatusSuspended, 30), revoked}, StatusSuspended},
-		"settled at a lower position":       {[]Entry{entry(2, 60, StatusValid, 60), revoked}, StatusValid},
-		"a void correction reverses none":   {[]Entry{entry(4, 40, StatusRevoked, 30), void(corrects(entry(5, 50, StatusSuspended, 50), 4))}, StatusRevoked},
-		"a correction of a reused position": {[]Entry{revoked, entry(5, 60, StatusRevoked, 60), corrects(entry(6, 70, StatusValid, 70), 5)}, StatusValid},
+		"alone":                    {[]Entry{revoked}, StatusInDoubt},
+		"not effective yet":        {[]Entry{void(entry(5, 50, StatusRevoked, 101))}, 0},
+		"after valid":              {[]Entry{entry(4, 50, StatusValid, 50), revoked}, StatusInDoubt},
+		"before valid":             {[]Entry{revoked, entry(6, 50, StatusValid, 40)}, StatusValid},
+		"before a backdated valid": {[]Entry{revoked, entry(6, 60, StatusValid, 39)}, StatusInDoubt},
+		"one of two is settled": {
+			[]Entry{revoked, entry(6, 60, StatusValid, 60), void(entry(7, 70, StatusSuspended, 1))},
+			StatusInDoubt,
+		},
+		"stated again":                {[]Entry{revoked, entry(6, 60, StatusRevoked, 40)}, StatusRevoked},
+		"beside a suspension":         {[]Entry{entry(4, 40, StatusSuspended, 30), revoked}, StatusSuspended},
+		"settled at a lower position": {[]Entry{entry(2, 60, StatusValid, 60), revoked}, StatusValid},
+		"a void correction reverses none": {
+			[]Entry{entry(4, 40, StatusRevoked, 30), void(corrects(entry(5, 50, StatusSuspended, 50), 4))},
+			StatusRevoked,
+		},
+		"a correction of a reused position": {
+			[]Entry{revoked, entry(5, 60, StatusRevoked, 60), corrects(entry(6, 70, StatusValid, 70), 5)},
+			StatusValid,
+		},
 	} {
 		if got := Fold(test.entries, 100); got.Status != test.want || got.Final != test.want.Final() {
 			t.Errorf("%s: Fold() = %s, final %v; want %s", name, got.Status, got.Final, test.want)
@@ -61,7 +74,11 @@ func TestNoEventStatesADoubt(t *testing.T) {
 func TestRestates(t *testing.T) {
 	licence := trust.Subject{1}
 	other := trust.Subject{2}
-	void := Entry{Recorded: 10, Void: true, Event: Event{Kind: KindAffirmation, Status: StatusValid, Effective: 10, Expires: 50, Licence: &licence}}
+	void := Entry{
+		Recorded: 10,
+		Void:     true,
+		Event:    Event{Kind: KindAffirmation, Status: StatusValid, Effective: 10, Expires: 50, Licence: &licence},
+	}
 	for name, change := range map[string]func(*Entry){
 		"the same":          func(*Entry) {},
 		"recorded earlier":  func(e *Entry) { e.Recorded = 9 },

@@ -12,7 +12,12 @@ func PDF(revisions, nodes int) []byte {
 	f := pdfbuild.New(pdfbuild.Page{Layout: pdfbuild.Streams})
 	f = f.Update(pdfbuild.Objects{pdfbuild.PagesObject: "<</Kids[" + strings.Repeat("<</A 0>>", nodes) + "]>>"})
 	for range revisions {
-		f, _ = f.Seal(pdfbuild.Signature{Annotation: true, Room: 1, Sign: func([]byte) ([]byte, error) { return nil, nil }}) // cannot fail
+		// cannot fail
+		f, _ = f.Seal(pdfbuild.Signature{
+			Annotation: true,
+			Room:       1,
+			Sign:       func([]byte) ([]byte, error) { return nil, nil },
+		})
 	}
 	return f.Data
 }

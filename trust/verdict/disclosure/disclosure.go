@@ -19,10 +19,14 @@ import (
 //
 // It has no pages if the verdict disclosed nothing, or if the credential is a code, which has fields and no page.
 type Showing struct {
-	Verdict   *verdict.Verdict `json:"verdict"`            // its credential.face has the signed fields
-	PageCount int              `json:"pageCount,omitzero"` // of the file; a PDF counts as one page; absent if the file cannot be opened
-	Pages     []ShownPage      `json:"pages,omitzero"`     // consecutive, from the one that was asked for
-	Receipt   *SignedReceipt   `json:"receipt,omitzero"`   // a node adds it on request, if it can sign
+	// its credential.face has the signed fields
+	Verdict *verdict.Verdict `json:"verdict"`
+	// of the file; a PDF counts as one page; absent if the file cannot be opened
+	PageCount int `json:"pageCount,omitzero"`
+	// consecutive, from the one that was asked for
+	Pages []ShownPage `json:"pages,omitzero"`
+	// a node adds it on request, if it can sign
+	Receipt *SignedReceipt `json:"receipt,omitzero"`
 }
 
 // A SignedReceipt is a node's receipt for the verdict of a Showing.
@@ -35,11 +39,16 @@ type SignedReceipt struct {
 
 // A ShownPage is one page of an OFD file, or a whole PDF. If it cannot be drawn, it has only Number and Omitted.
 type ShownPage struct {
-	Number   int             `json:"number"`            // from 1
-	SVG      string          `json:"svg,omitzero"`      // of an OFD file
-	PDF      []byte          `json:"pdf,omitzero"`      // the revision that the issuer signed
-	PDFBytes int             `json:"pdfBytes,omitzero"` // the length of that revision; a node sends no PDF to a client whose file begins with it
-	Omitted  []draw.Omission `json:"omitted,omitzero"`  // what the file has and the page lacks
+	// from 1
+	Number int `json:"number"`
+	// of an OFD file
+	SVG string `json:"svg,omitzero"`
+	// the revision that the issuer signed
+	PDF []byte `json:"pdf,omitzero"`
+	// the length of that revision; a node sends no PDF to a client whose file begins with it
+	PDFBytes int `json:"pdfBytes,omitzero"`
+	// what the file has and the page lacks
+	Omitted []draw.Omission `json:"omitted,omitzero"`
 }
 
 // Size returns the number of bytes of p in JSON, approximately.
@@ -54,9 +63,21 @@ func (p ShownPage) Size() int {
 // The omissions of a whole page or file.
 var (
 	noSuchPage = draw.Omission{Code: "no-such-page", ZH: "文件没有这一页。", EN: "The file has no such page."}
-	tooCostly  = draw.Omission{Code: "too-costly", ZH: "本页过于复杂，未能显示。", EN: "The page is too complex to be drawn."}
-	notDrawn   = draw.Omission{Code: "not-drawn", ZH: "本页无法从已签名的内容中画出，未能显示。", EN: "The page cannot be drawn from what the issuer signed."}
-	laterBytes = draw.Omission{Code: "later-changes", ZH: "这是签章时的版本。签章之后的改动未予显示。", EN: "This is the version that was sealed. Later changes are not shown."}
+	tooCostly  = draw.Omission{
+		Code: "too-costly",
+		ZH:   "本页过于复杂，未能显示。",
+		EN:   "The page is too complex to be drawn.",
+	}
+	notDrawn = draw.Omission{
+		Code: "not-drawn",
+		ZH:   "本页无法从已签名的内容中画出，未能显示。",
+		EN:   "The page cannot be drawn from what the issuer signed.",
+	}
+	laterBytes = draw.Omission{
+		Code: "later-changes",
+		ZH:   "这是签章时的版本。签章之后的改动未予显示。",
+		EN:   "This is the version that was sealed. Later changes are not shown.",
+	}
 )
 
 // Show returns v with the page of this number, from 1, and with as many following pages as keep the Size of all within maxBytes.
@@ -136,7 +157,8 @@ type Record struct {
 	Type       string         `json:"type,omitzero"`
 	TypeName   string         `json:"typeName,omitzero"`
 	TypeNameEN string         `json:"typeNameEn,omitzero"`
-	Credential trust.Digest   `json:"credential"` // as in a verdict and a receipt; whoever has the credential can find its records
+	// as in a verdict and a receipt; whoever has the credential can find its records
+	Credential trust.Digest   `json:"credential"`
 	Result     verdict.Result `json:"result"`
 }
 

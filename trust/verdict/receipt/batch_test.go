@@ -12,7 +12,16 @@ import (
 
 func FuzzReadBatch(f *testing.F) {
 	x := newFixture()
-	want := receipt.Batch{Version: 1, Province: x.own.Code, Authority: "A", Number: 7, Digest: trust.Digest{1}, Position: 9, Recorded: 1000, NationalList: 1}
+	want := receipt.Batch{
+		Version:      1,
+		Province:     x.own.Code,
+		Authority:    "A",
+		Number:       7,
+		Digest:       trust.Digest{1},
+		Position:     9,
+		Recorded:     1000,
+		NationalList: 1,
+	}
 	good := trusttest.Must(want.Sign(x.list, []*sm2sig.PrivateKey{x.own.HeadKey()}))
 	if d, err := receipt.ReadBatch(good); err != nil || d.Verify(x.list) != nil {
 		f.Fatalf("a genuine receipt is refused: %v", err)

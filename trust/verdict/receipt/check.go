@@ -46,10 +46,18 @@ type PastReason struct {
 }
 
 var (
-	confirmed = Finding{Outcome: Confirmed, ZH: "回执由该省签发，未被改动", EN: "The province signed this receipt, and it is unchanged."}
-	forged    = Finding{Outcome: Refused, ZH: "回执被改动过，或不是该省签发的", EN: "The receipt was altered, or the province did not sign it."}
-	unread    = Finding{Outcome: NotRead, ZH: "没有读到完整的回执", EN: "No complete receipt was read."}
-	newer     = Finding{
+	confirmed = Finding{
+		Outcome: Confirmed,
+		ZH:      "回执由该省签发，未被改动",
+		EN:      "The province signed this receipt, and it is unchanged.",
+	}
+	forged = Finding{
+		Outcome: Refused,
+		ZH:      "回执被改动过，或不是该省签发的",
+		EN:      "The receipt was altered, or the province did not sign it.",
+	}
+	unread = Finding{Outcome: NotRead, ZH: "没有读到完整的回执", EN: "No complete receipt was read."}
+	newer  = Finding{
 		Outcome: NotRead,
 		ZH:      "回执的格式版本高于本程序能读的版本；请升级，或到已升级的节点查验",
 		EN:      "The receipt has a later format version than this program reads. Upgrade the program, or ask a node that is upgraded.",
@@ -112,7 +120,8 @@ func verify(e *dsse.Envelope, l *national.List, code trust.Province, t trust.Tim
 		return !slices.ContainsFunc(e.Signatures, func(s dsse.Signature) bool { return s.KeyID == k.ID().String() })
 	})
 	if len(keys) == 0 {
-		return trust.Refuse(trust.UnknownKey, "national list %d does not allow the receipt's key to sign for %s", l.Sequence, code)
+		return trust.Refuse(trust.UnknownKey, "national list %d does not allow the receipt's key to sign for %s",
+			l.Sequence, code)
 	}
 	signed, err := e.Verify(e.PayloadType, keys, 1) // the parser has checked the payload type
 	if err != nil {
@@ -126,7 +135,8 @@ func verify(e *dsse.Envelope, l *national.List, code trust.Province, t trust.Tim
 			return nil
 		}
 	}
-	return trust.Refuse(trust.Expired, "the receipt states the time %s, but its key was retired at %s", t, until[signed[0]])
+	return trust.Refuse(trust.Expired, "the receipt states the time %s, but its key was retired at %s",
+		t, until[signed[0]])
 }
 
 // A statement is a receipt of either kind, not yet verified.

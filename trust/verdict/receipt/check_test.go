@@ -20,7 +20,9 @@ func (f fixture) rotated(until trust.Time) *national.List {
 	l := *f.list
 	l.Sequence++
 	l.Provinces = append([]national.Province(nil), l.Provinces...)
-	l.Provinces[0].HeadKeys = []national.Key{trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, f.own.Code))}
+	l.Provinces[0].HeadKeys = []national.Key{
+		trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, f.own.Code)),
+	}
 	if until != 0 {
 		l.Provinces[0].RetiredHeadKeys = []national.RetiredKey{{Key: f.own.HeadKey().Public(), Until: until}}
 	}
@@ -35,9 +37,15 @@ func TestCheck(t *testing.T) {
 	envelope.Payload = bytes.Replace(envelope.Payload, []byte("invalid"), []byte("valid"), 1)
 	altered := trusttest.Must(envelope.Marshal())
 	code := receipt.Code(genuine)
-	foreign := trusttest.Must(dsse.Format{PayloadType: receipt.PayloadType, MaxBytes: 1 << 20}.Sign(envelope.Payload, f.other.HeadKey()))
+	foreign := trusttest.Must(dsse.Format{
+		PayloadType: receipt.PayloadType,
+		MaxBytes:    1 << 20,
+	}.Sign(envelope.Payload, f.other.HeadKey()))
 	at := f.receipt.EvaluatedAt
-	batch := trusttest.Must(receipt.Batch{Province: f.own.Code, Recorded: at}.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}))
+	batch := trusttest.Must(receipt.Batch{
+		Province: f.own.Code,
+		Recorded: at,
+	}.Sign(f.list, []*sm2sig.PrivateKey{f.own.HeadKey()}))
 	suspended := f.rotated(at)
 	suspended.Provinces[0].Status = national.Suspended
 	edited := func(signed []byte, old, new string) string {
@@ -46,7 +54,9 @@ func TestCheck(t *testing.T) {
 			t.Fatalf("the payload %s lacks %s", e.Payload, old)
 		}
 		payload := bytes.Replace(e.Payload, []byte(old), []byte(new), 1)
-		return string(trusttest.Must(dsse.Format{PayloadType: e.PayloadType, MaxBytes: 1 << 20}.Sign(payload, f.own.HeadKey())))
+		return string(
+			trusttest.Must(dsse.Format{PayloadType: e.PayloadType, MaxBytes: 1 << 20}.Sign(payload, f.own.HeadKey())),
+		)
 	}
 
 	for name, row := range map[string]struct {
@@ -55,11 +65,16 @@ func TestCheck(t *testing.T) {
 		want  receipt.Outcome
 		shown bool
 	}{
-		"file":                    {string(genuine) + "\n", f.list, receipt.Confirmed, true},
-		"code":                    {code, f.list, receipt.Confirmed, true},
-		"code with Caps Lock":     {strings.ToLower(code), f.list, receipt.Confirmed, true},
-		"batch":                   {string(batch), f.list, receipt.Confirmed, true},
-		"unknown reason":          {edited(genuine, "credential-revoked", "of-a-later-release"), f.list, receipt.Confirmed, true},
+		"file":                {string(genuine) + "\n", f.list, receipt.Confirmed, true},
+		"code":                {code, f.list, receipt.Confirmed, true},
+		"code with Caps Lock": {strings.ToLower(code), f.list, receipt.Confirmed, true},
+		"batch":               {string(batch), f.list, receipt.Confirmed, true},
+		"unknown reason": {
+			edited(genuine, "credential-revoked", "of-a-later-release"),
+			f.list,
+			receipt.Confirmed,
+			true,
+		},
 		"altered":                 {receipt.Code(altered), f.list, receipt.Refused, false},
 		"another province's key":  {string(foreign), f.list, receipt.Indeterminate, false},
 		"unknown province":        {edited(genuine, "310000", "440000"), f.list, receipt.Indeterminate, false},
@@ -74,8 +89,13 @@ func TestCheck(t *testing.T) {
 		"extensions":              {edited(batch, "}", `,"extensions":{"a":"AA=="}}`), f.list, receipt.Confirmed, true},
 		"empty extensions":        {edited(genuine, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
 		"batch, empty extensions": {edited(batch, "{", `{"extensions":{},`), f.list, receipt.NotRead, false},
-		"version 0":               {edited(genuine, `"formatVersion":1`, `"formatVersion":0`), f.list, receipt.NotRead, false},
-		"half a code":             {code[:len(code)/2], f.list, receipt.NotRead, false},
+		"version 0": {
+			edited(genuine, `"formatVersion":1`, `"formatVersion":0`),
+			f.list,
+			receipt.NotRead,
+			false,
+		},
+		"half a code": {code[:len(code)/2], f.list, receipt.NotRead, false},
 	} {
 		got := receipt.Check([]byte(row.input), row.list, nil)
 		if shown := got.Receipt != nil || got.Batch != nil; got.Outcome != row.want || shown != row.shown {
@@ -90,7 +110,9 @@ func TestCheck(t *testing.T) {
 
 	for _, signed := range [][]byte{genuine, batch} {
 		got := receipt.Check([]byte(edited(signed, `"formatVersion":1`, `"formatVersion":7,"new":true`)), f.list, nil)
-		if got.Outcome != receipt.NotRead || !strings.Contains(got.EN, "Upgrade") || !strings.Contains(got.Detail, "version 7, but this program reads only version 1") {
+		if got.Outcome != receipt.NotRead ||
+			!strings.Contains(got.EN, "Upgrade") ||
+			!strings.Contains(got.Detail, "version 7, but this program reads only version 1") {
 			t.Errorf("Check(a later version) = %+v, want not-read with both versions and the remedy", got)
 		}
 	}

@@ -41,7 +41,13 @@ type PastAuthority struct {
 
 // pastEvidence stops compiling when one of the converted types gains a member. Copy the old members one by one then.
 func pastEvidence(e verdict.Evidence) PastEvidence {
-	return PastEvidence{e.NationalList, (*PastList)(e.TrustList), (*PastHead)(e.Head), (*PastLog)(e.Log), (*PastAuthority)(e.Authority)}
+	return PastEvidence{
+		e.NationalList,
+		(*PastList)(e.TrustList),
+		(*PastHead)(e.Head),
+		(*PastLog)(e.Log),
+		(*PastAuthority)(e.Authority),
+	}
 }
 
 // Evidence returns e in the form of a verdict, for display. The result shares memory with e.

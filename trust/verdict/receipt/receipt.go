@@ -48,9 +48,11 @@ type Receipt struct {
 	Credential  trust.Digest   `json:"credential,omitzero"` // absent if nothing was read
 	Type        string         `json:"type,omitzero"`       // its name in the verdict; absent without an issuer
 	IssuedIn    trust.Province `json:"issuedIn,omitzero"`
-	Issuer      string         `json:"issuer,omitzero"` // its name in the trust list
-	Home        *Home          `json:"home,omitzero"`   // present if the result rests on the answer of the province IssuedIn
-	Evidence    PastEvidence   `json:"evidence"`
+	// its name in the trust list
+	Issuer string `json:"issuer,omitzero"`
+	// present if the result rests on the answer of the province IssuedIn
+	Home     *Home        `json:"home,omitzero"`
+	Evidence PastEvidence `json:"evidence"`
 
 	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
@@ -199,7 +201,12 @@ func parse(data []byte) (*Document, error) {
 	if err := d.Extensions.Check(); err != nil {
 		return nil, err
 	}
-	if !slices.Contains([]verdict.Result{verdict.Valid, verdict.Invalid, verdict.Indeterminate, verdict.NotRead}, d.Result) {
+	if !slices.Contains([]verdict.Result{
+		verdict.Valid,
+		verdict.Invalid,
+		verdict.Indeterminate,
+		verdict.NotRead,
+	}, d.Result) {
 		return nil, trust.BadField("result", "unknown value")
 	}
 	return d, nil

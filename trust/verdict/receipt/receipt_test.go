@@ -35,8 +35,13 @@ func newFixture() (f fixture) {
 		ValidAt:     w.Now() - 5,
 		Evidence:    verdict.Evidence{NationalList: 1},
 		Reasons:     []verdict.Reason{{Code: "credential-revoked", Detail: "secret"}},
-		Credential:  &verdict.Credential{Digest: trust.Digest{1}, Type: "secret", TypeName: "驾驶证", Face: []verdict.Claim{{Name: "姓名", Value: "secret"}}},
-		Issuer:      &verdict.Issuer{Province: f.other.Code, Name: "公安厅"},
+		Credential: &verdict.Credential{
+			Digest:   trust.Digest{1},
+			Type:     "secret",
+			TypeName: "驾驶证",
+			Face:     []verdict.Claim{{Name: "姓名", Value: "secret"}},
+		},
+		Issuer: &verdict.Issuer{Province: f.other.Code, Name: "公安厅"},
 	})
 	f.raw = trusttest.Must(f.receipt.Sign(f.list, []*sm2sig.PrivateKey{f.other.HeadKey(), f.own.HeadKey()}))
 	f.payload = trusttest.Must(dsse.Parse(f.raw, len(f.raw))).Payload
@@ -75,10 +80,16 @@ func TestRefusals(t *testing.T) {
 		"another province's key": {sign(receipt.PayloadType, f.payload, f.other.HeadKey()), trust.UnknownKey},
 		"a list key":             {sign(receipt.PayloadType, f.payload, f.own.ListKey()), trust.UnknownKey},
 		"signed as a head":       {sign(head.PayloadType, f.payload, f.own.HeadKey()), trust.Malformed},
-		"unknown result":         {sign(receipt.PayloadType, edit("invalid", "fine"), f.own.HeadKey()), trust.Malformed},
-		"two results":            {sign(receipt.PayloadType, edit("{", `{"result":"valid",`), f.own.HeadKey()), trust.Malformed},
-		"truncated":              {f.raw[:len(f.raw)/2], trust.Malformed},
-		"too large":              {bytes.Repeat(f.raw, 10), trust.TooLarge},
+		"unknown result": {
+			sign(receipt.PayloadType, edit("invalid", "fine"), f.own.HeadKey()),
+			trust.Malformed,
+		},
+		"two results": {
+			sign(receipt.PayloadType, edit("{", `{"result":"valid",`), f.own.HeadKey()),
+			trust.Malformed,
+		},
+		"truncated": {f.raw[:len(f.raw)/2], trust.Malformed},
+		"too large": {bytes.Repeat(f.raw, 10), trust.TooLarge},
 	} {
 		d, err := receipt.Read(row.raw, nil)
 		if err == nil {

@@ -89,8 +89,19 @@ type cluster struct {
 }
 
 // withCluster calls use with a ready cluster whose nodes are processes of binary.
-func withCluster(ctx context.Context, binary string, signers int, use func(*cluster) error, configure ...func(*config.Config)) error {
-	plan := nodetest.ClusterPlan{Province: sample.Code, Nodes: clusterNodes, TLS: true, Authorities: grants("issuer-", signers+1)}
+func withCluster(
+	ctx context.Context,
+	binary string,
+	signers int,
+	use func(*cluster) error,
+	configure ...func(*config.Config),
+) error {
+	plan := nodetest.ClusterPlan{
+		Province:    sample.Code,
+		Nodes:       clusterNodes,
+		TLS:         true,
+		Authorities: grants("issuer-", signers+1),
+	}
 	plan.Authorities[signers].Operated = true
 	plan.Configure = func(cfg *config.Config) {
 		cfg.Cluster.RaftHeartbeat = config.Duration(time.Second)
@@ -101,26 +112,35 @@ func withCluster(ctx context.Context, binary string, signers int, use func(*clus
 			change(cfg)
 		}
 	}
-	return withFederation(ctx, nodetest.Plan{Binary: binary, Clusters: []nodetest.ClusterPlan{plan}}, func(f *nodetest.Federation) error {
-		all := f.Provinces[sample.Code].Authorities
-		c := &cluster{Federation: f, own: f.Clusters[0], signers: all[:signers], operated: all[signers]}
-		if err := c.waitReplicated(ctx); err != nil {
-			return err
-		}
-		return use(c)
-	})
+	return withFederation(
+		ctx,
+		nodetest.Plan{Binary: binary, Clusters: []nodetest.ClusterPlan{plan}},
+		func(f *nodetest.Federation) error {
+			all := f.Provinces[sample.Code].Authorities
+			c := &cluster{Federation: f, own: f.Clusters[0], signers: all[:signers], operated: all[signers]}
+			if err := c.waitReplicated(ctx); err != nil {
+				return err
+			}
+			return use(c)
+		},
+	)
 }
 
 // waitReplicated waits until every node is ready and has accepted the trust list and exactly the acknowledged leaves.
 func (c *cluster) waitReplicated(ctx context.Context) error {
 	leaves := c.writer.leaves()
-	return c.Await(ctx, fmt.Sprintf("to be ready with %d leaves", leaves), localnet.Timeout, func(n *localnet.Node, ctx context.Context) error {
-		p, _, err := n.ProvinceState(ctx, sample.Code)
-		if err == nil && (p.Log.Size != leaves || p.Log.NotCounting > 0 || p.List == 0 || len(p.Refused) > 0) {
-			err = fmt.Errorf("its state is %+v", p)
-		}
-		return errors.Join(err, n.Ready(ctx))
-	})
+	return c.Await(
+		ctx,
+		fmt.Sprintf("to be ready with %d leaves", leaves),
+		localnet.Timeout,
+		func(n *localnet.Node, ctx context.Context) error {
+			p, _, err := n.ProvinceState(ctx, sample.Code)
+			if err == nil && (p.Log.Size != leaves || p.Log.NotCounting > 0 || p.List == 0 || len(p.Refused) > 0) {
+				err = fmt.Errorf("its state is %+v", p)
+			}
+			return errors.Join(err, n.Ready(ctx))
+		},
+	)
 }
 
 // readMetrics returns the values of the named metrics at all nodes, node by node.

@@ -80,7 +80,8 @@ func runRounds(ctx context.Context, command string, sides [2]contender, o Compar
 	pairs := map[string]*Pair{}
 	for turn := range 2 * o.Rounds {
 		side := (turn + turn/2) % 2
-		stage := fmt.Sprintf("%s, round %d of %d, %s program", command, turn/2+1, o.Rounds, [2]string{"the other", "this"}[side])
+		stage := fmt.Sprintf("%s, round %d of %d, %s program",
+			command, turn/2+1, o.Rounds, [2]string{"the other", "this"}[side])
 		o.Progress(stage)
 		all, err := sides[side](ctx, strings.Fields(command))
 		if err != nil {
@@ -121,7 +122,8 @@ func (r *CompareReport) Print(w io.Writer) {
 		return fmt.Sprintf("%.12g", round(median(values), 4))
 	}
 	for _, c := range r.Comparisons {
-		fmt.Fprintf(w, "\n%s\n%-44s %12s %12s %8s %8s %8s\n", c.Command, "", "this", "other", "ratio", "lowest", "highest")
+		fmt.Fprintf(w, "\n%s\n%-44s %12s %12s %8s %8s %8s\n",
+			c.Command, "", "this", "other", "ratio", "lowest", "highest")
 		for _, name := range slices.Sorted(maps.Keys(c.Figures)) {
 			p := c.Figures[name]
 			fmt.Fprintf(w, "%-44s %12s %12s", name, text(p.This), text(p.Other))

@@ -74,10 +74,12 @@ func etcdFlags(dir string, i int, api string, peers []string) []string {
 		members = append(members, fmt.Sprintf("%d=http://%s", name, address))
 	}
 	return []string{
-		"--name", strconv.Itoa(i), "--data-dir", filepath.Join(dir, strconv.Itoa(i)), "--initial-cluster", strings.Join(members, ","),
-		"--listen-client-urls", "http://" + api, "--advertise-client-urls", "http://" + api,
-		"--listen-peer-urls", "http://" + peers[i], "--initial-advertise-peer-urls", "http://" + peers[i],
-		"--max-txn-ops", strconv.Itoa(statuslog.MaxEvents), "--quota-backend-bytes", "8589934592", "--log-level", "error",
+		"--name", strconv.Itoa(i), "--data-dir", filepath.Join(dir, strconv.Itoa(i)),
+		"--initial-cluster", strings.Join(members, ","), "--listen-client-urls", "http://" + api,
+		"--advertise-client-urls", "http://" + api, "--listen-peer-urls", "http://" + peers[i],
+		"--initial-advertise-peer-urls", "http://" + peers[i],
+		"--max-txn-ops", strconv.Itoa(statuslog.MaxEvents), "--quota-backend-bytes", "8589934592",
+		"--log-level", "error",
 	}
 }
 
@@ -90,7 +92,9 @@ type etcdClient struct {
 
 // query calls the JSON gateway, which is too slow for the timed writes.
 func (c *etcdClient) query(ctx context.Context, path, request string, response any) error {
-	r, err := http.DefaultClient.Do(must(http.NewRequestWithContext(ctx, "POST", "http://"+c.leader+path, strings.NewReader(request))))
+	r, err := http.DefaultClient.Do(
+		must(http.NewRequestWithContext(ctx, "POST", "http://"+c.leader+path, strings.NewReader(request))),
+	)
 	if err != nil {
 		return err
 	}
@@ -120,7 +124,8 @@ func (c *etcdClient) measure(ctx context.Context, events int) (figures, error) {
 		figure               string
 		senders, total, size int
 	}{
-		{"bulk_events_per_s", bulkSenders, events - events/2, statuslog.MaxEvents}, {"bulk_1000_events_per_s", bulkSenders, events / 2, smallBatch},
+		{"bulk_events_per_s", bulkSenders, events - events/2, statuslog.MaxEvents},
+		{"bulk_1000_events_per_s", bulkSenders, events / 2, smallBatch},
 		{"single_events_per_s", manyWriters, manyWriters * min(100, events/200), 1},
 	} {
 		requests := c.plan(w.total, w.size)
@@ -178,7 +183,12 @@ func (c *etcdClient) plan(total, size int) (all []etcdRequest) {
 
 func (c *etcdClient) send(ctx context.Context, q etcdRequest) error {
 	frame := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(q.message))), q.message...)
-	request := must(http.NewRequestWithContext(ctx, "POST", "http://"+c.leader+"/etcdserverpb.KV/"+q.method, bytes.NewReader(frame)))
+	request := must(http.NewRequestWithContext(
+		ctx,
+		"POST",
+		"http://"+c.leader+"/etcdserverpb.KV/"+q.method,
+		bytes.NewReader(frame),
+	))
 	request.Header.Set("Content-Type", "application/grpc")
 	r, err := c.grpc.Do(request)
 	if err != nil {
@@ -186,7 +196,8 @@ func (c *etcdClient) send(ctx context.Context, q etcdRequest) error {
 	}
 	defer r.Body.Close()
 	if _, err = io.Copy(io.Discard, r.Body); err == nil && r.Trailer.Get("Grpc-Status") != "0" {
-		err = fmt.Errorf("writing to etcd: %s", cmp.Or(r.Trailer.Get("Grpc-Message"), r.Header.Get("Grpc-Message"), r.Status))
+		err = fmt.Errorf("writing to etcd: %s",
+			cmp.Or(r.Trailer.Get("Grpc-Message"), r.Header.Get("Grpc-Message"), r.Status))
 	}
 	return err
 }

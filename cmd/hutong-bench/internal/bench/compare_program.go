@@ -73,7 +73,8 @@ func parseFigures(text []byte) (figures, error) {
 	}
 	all := figures{}
 	for name, value := range report {
-		if rows, _ := value.([]any); len(rows) != 1 || report["bench"] != "federation" { // its figures repeat a single row
+		// its figures repeat a single row
+		if rows, _ := value.([]any); len(rows) != 1 || report["bench"] != "federation" {
 			all.add(name, value)
 		}
 	}

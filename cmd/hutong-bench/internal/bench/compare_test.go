@@ -23,7 +23,12 @@ func TestRunRounds(t *testing.T) {
 		}
 	}
 	pairs, err := runRounds(t.Context(), "verify", [2]contender{
-		side("o", figures{"a": 10, "zero": 1, "rare": 1}, figures{"a": 20, "zero": 0, "rare": 1}, figures{"a": 40, "zero": 1, "rare": 1}),
+		side(
+			"o",
+			figures{"a": 10, "zero": 1, "rare": 1},
+			figures{"a": 20, "zero": 0, "rare": 1},
+			figures{"a": 40, "zero": 1, "rare": 1},
+		),
 		side("t", figures{"a": 30, "zero": 1, "rare": 1}, figures{"a": 10, "zero": 1}, figures{"a": 80, "zero": 1}),
 	}, CompareOptions{Rounds: 3, Progress: func(string) {}})
 	if err != nil || order != "ottoot" {
@@ -55,7 +60,13 @@ func TestBulkMeter(t *testing.T) {
 		r, w := io.Pipe()
 		go func() {
 			defer w.Close()
-			for _, stage := range []string{"3 nodes, 1000000 events in batches", "bulk", "bulk, 5 of 9 events written", "single events", "memory"} {
+			for _, stage := range []string{
+				"3 nodes, 1000000 events in batches",
+				"bulk",
+				"bulk, 5 of 9 events written",
+				"single events",
+				"memory",
+			} {
 				fmt.Fprintln(w, "measuring:", stage)
 				time.Sleep(10 * time.Second)
 			}

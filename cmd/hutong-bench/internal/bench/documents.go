@@ -84,7 +84,10 @@ type sealing struct {
 func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 	certify := func(name, code string) ofdtest.Holder {
 		key := trusttest.NewKey()
-		return ofdtest.Holder{Certificate: s.CA.Certify(certs.Template{CommonName: name, OrganizationCode: code}, key.Public()), Key: key}
+		return ofdtest.Holder{
+			Certificate: s.CA.Certify(certs.Template{CommonName: name, OrganizationCode: code}, key.Public()),
+			Key:         key,
+		}
 	}
 	x := &sealing{s.Issuers, map[*trusttest.Authority]ofdtest.Value{}}
 	maker := certify("seal maker", "")
@@ -93,8 +96,20 @@ func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 	for _, is := range s.Issuers {
 		signer := certify("seal "+is.ID, is.Code)
 		c := signer.Certificate
-		seal := ofdtest.Seal{Version: 4, Maker: maker, Signers: [][]byte{c.Raw}, Created: c.NotBefore, From: c.NotBefore, Until: c.NotAfter}
-		x.values[is] = ofdtest.Value{Form: ofdtest.V4, Signer: signer, Seal: seal.Make(panicOnFatal{}), Time: now().Add(-time.Hour)}
+		seal := ofdtest.Seal{
+			Version: 4,
+			Maker:   maker,
+			Signers: [][]byte{c.Raw},
+			Created: c.NotBefore,
+			From:    c.NotBefore,
+			Until:   c.NotAfter,
+		}
+		x.values[is] = ofdtest.Value{
+			Form:   ofdtest.V4,
+			Signer: signer,
+			Seal:   seal.Make(panicOnFatal{}),
+			Time:   now().Add(-time.Hour),
+		}
 		a := trusttest.Anchor("seal-"+is.ID, is.Code, s.CA.Certificate)
 		a.Subjects = []string{is.Code}
 		a.CredentialTypes = is.Types
@@ -107,7 +122,12 @@ func (s *fixture) grantFormats(ctx context.Context) (*sealing, error) {
 
 // documents builds the documents of the named formats.
 func (x *sealing) documents(names []string) map[string][]*document {
-	builders := map[string]func(*trusttest.Authority) *document{"qr": makeQR, "ofd": x.makeOFD, "pdf": x.pdfMaker(false), "pdf-z": x.pdfMaker(true)}
+	builders := map[string]func(*trusttest.Authority) *document{
+		"qr":    makeQR,
+		"ofd":   x.makeOFD,
+		"pdf":   x.pdfMaker(false),
+		"pdf-z": x.pdfMaker(true),
+	}
 	all := map[string][]*document{}
 	for _, name := range names {
 		for n := range documentsEach[name] {
@@ -119,19 +139,28 @@ func (x *sealing) documents(names []string) map[string][]*document {
 
 // makeOFD returns a sealed file of about 100 KB: a page of text, and an incompressible font and image.
 func (x *sealing) makeOFD(a *trusttest.Authority) *document {
-	resources := ofdtest.Files{{Name: "Doc_0/Res/font.ttf", Data: noise(60<<10, 0xff)}, {Name: "Doc_0/Res/picture.png", Data: noise(30<<10, 0xff)}}
+	resources := ofdtest.Files{
+		{Name: "Doc_0/Res/font.ttf", Data: noise(60<<10, 0xff)},
+		{Name: "Doc_0/Res/picture.png", Data: noise(30<<10, 0xff)},
+	}
 	return x.seal(a, "20260001", pageOfText(400, "上海市黄浦区"), resources)
 }
 
 // seal returns a one-page file that an issuer sealed an hour ago.
 func (x *sealing) seal(a *trusttest.Authority, serial string, page []byte, resources ofdtest.Files) *document {
 	number := must(identifier.NewLicence(sample.CredentialType, a.Code, serial, 1))
-	files := ofdtest.Document("ZZBS", number.Text(), "有效期截止日期", "20991231").With("Doc_0/Pages/Page_0/Content.xml", page)
+	files := ofdtest.Document(
+		"ZZBS",
+		number.Text(),
+		"有效期截止日期",
+		"20991231",
+	).With("Doc_0/Pages/Page_0/Content.xml", page)
 	files = append(files, resources...).Sign(panicOnFatal{}, ofdtest.Signing{Value: x.values[a]})
 	d := newDocument(string(files.Zip(panicOnFatal{})), x.values[a].Signer.Key)
 	for _, f := range must(zip.NewReader(strings.NewReader(d.text), int64(len(d.text)))).File {
 		part := deflated{data: d.text[must(f.DataOffset()):][:f.CompressedSize64]}
-		if !strings.HasSuffix(f.Name, "Signatures.xml") && !strings.HasSuffix(f.Name, "SignedValue.dat") { // the signature does not cover these
+		// the signature does not cover these
+		if !strings.HasSuffix(f.Name, "Signatures.xml") && !strings.HasSuffix(f.Name, "SignedValue.dat") {
 			part.hashed = int(f.UncompressedSize64)
 		}
 		d.deflated = append(d.deflated, part)
@@ -144,7 +173,15 @@ func pageOfText(lines int, text string) []byte {
 	var page strings.Builder
 	page.WriteString(`<ofd:Page xmlns:ofd="http://www.ofdspec.org/2016"><ofd:Content>`)
 	for line := range lines {
-		fmt.Fprintf(&page, `<ofd:TextObject ID="%d" Boundary="%d %d 100 8" Font="3" Size="4"><ofd:TextCode X="0" Y="4">第%d行 %s</ofd:TextCode></ofd:TextObject>`, line, line%7, line*8, line, text)
+		fmt.Fprintf(
+			&page,
+			`<ofd:TextObject ID="%d" Boundary="%d %d 100 8" Font="3" Size="4"><ofd:TextCode X="0" Y="4">第%d行 %s</ofd:TextCode></ofd:TextObject>`,
+			line,
+			line%7,
+			line*8,
+			line,
+			text,
+		)
 	}
 	page.WriteString(`</ofd:Content></ofd:Page>`)
 	return []byte(page.String())

@@ -31,8 +31,11 @@ func (o FederationOptions) check() error {
 		return errors.New("--provinces and --events each need at least one number")
 	}
 	return cmp.Or(
-		inRange("provinces", 2, MaxProvinces, o.Provinces...), inRange("events", smallBatch, MaxEvents, o.Events...),
-		inRange("samples", 1, 10_000, o.Samples), inRange("singles", 1, MaxEvents, o.Singles), inRange("cache-mib", 8, 1<<16, cmp.Or(o.CacheMiB, 8)),
+		inRange("provinces", 2, MaxProvinces, o.Provinces...),
+		inRange("events", smallBatch, MaxEvents, o.Events...),
+		inRange("samples", 1, 10_000, o.Samples),
+		inRange("singles", 1, MaxEvents, o.Singles),
+		inRange("cache-mib", 8, 1<<16, cmp.Or(o.CacheMiB, 8)),
 	)
 }
 
@@ -81,9 +84,18 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 		if err != nil {
 			return nil, fmt.Errorf("measuring propagation over %d provinces: %w", n, err)
 		}
-		o.Progress(fmt.Sprintf("%d provinces: everywhere after %.0f ms (p99 %.0f) idle, %.0f ms (p99 %.0f) with %.0f events per second; wire × %.2f; "+
-			"a national list after %.0f ms",
-			s.Provinces, s.IdleP50, s.IdleP99, s.LoadedP50, s.LoadedP99, s.Loaded, s.wire(), s.National))
+		o.Progress(fmt.Sprintf(
+			"%d provinces: everywhere after %.0f ms (p99 %.0f) idle, %.0f ms (p99 %.0f) with %.0f events per second; wire × %.2f; "+
+				"a national list after %.0f ms",
+			s.Provinces,
+			s.IdleP50,
+			s.IdleP99,
+			s.LoadedP50,
+			s.LoadedP99,
+			s.Loaded,
+			s.wire(),
+			s.National,
+		))
 		r.Spreads = append(r.Spreads, s)
 		r.Figures.Spread = *s
 		r.Ratios.Wire = s.wire()
@@ -93,7 +105,8 @@ func Federation(ctx context.Context, o FederationOptions) (*FederationReport, er
 		if err != nil {
 			return nil, fmt.Errorf("measuring the catch-up with %d events: %w", n, err)
 		}
-		o.Progress(fmt.Sprintf("%d events: %.0f per second written locally, %.0f during catch-up", c.Events, c.LocalBulk, c.Bulk))
+		o.Progress(fmt.Sprintf("%d events: %.0f per second written locally, %.0f during catch-up",
+			c.Events, c.LocalBulk, c.Bulk))
 		r.CatchUps = append(r.CatchUps, c)
 		r.Figures.CatchUp = *c
 		r.Ratios.CatchUp = c.overLocal()
@@ -117,7 +130,11 @@ func planProvinces(n, authorities, cacheMiB int) nodetest.Plan {
 	}
 	var plan nodetest.Plan
 	for _, code := range provincesExcept("100000")[:n] {
-		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{Province: code, Authorities: grants("issuer-", authorities), Configure: configure})
+		plan.Clusters = append(plan.Clusters, nodetest.ClusterPlan{
+			Province:    code,
+			Authorities: grants("issuer-", authorities),
+			Configure:   configure,
+		})
 	}
 	return plan
 }
@@ -131,7 +148,10 @@ func withConnected(ctx context.Context, plan nodetest.Plan, use func(*nodetest.F
 				state, err := node.Client.Node(ctx)
 				return state.Connected == len(plan.Clusters)-1, err
 			}
-			err := cmp.Or(f.WaitLists(ctx, node), nodetest.Until(ctx, node.Name+" is connected to all peers", connected))
+			err := cmp.Or(
+				f.WaitLists(ctx, node),
+				nodetest.Until(ctx, node.Name+" is connected to all peers", connected),
+			)
 			if err != nil {
 				return err
 			}
@@ -173,11 +193,17 @@ func (r *FederationReport) Print(w io.Writer) {
 		fmt.Fprintln(w)
 	}
 	line("from the start until all are in sync, s", "%.1f", func(s *Spread) float64 { return s.InSync })
-	line("from the receipt until invalid everywhere, idle, p50, ms", "%.0f", func(s *Spread) float64 { return s.IdleP50 })
+	line("from the receipt until invalid everywhere, idle, p50, ms", "%.0f", func(s *Spread) float64 {
+		return s.IdleP50
+	})
 	line("  p99", "%.0f", func(s *Spread) float64 { return s.IdleP99 })
-	line(fmt.Sprintf("  at %d events per second nationwide, p50, ms", loadPerSecond), "%.0f", func(s *Spread) float64 { return s.LoadedP50 })
+	line(fmt.Sprintf("  at %d events per second nationwide, p50, ms", loadPerSecond), "%.0f", func(s *Spread) float64 {
+		return s.LoadedP50
+	})
 	line("  p99", "%.0f", func(s *Spread) float64 { return s.LoadedP99 })
-	line("a national list, last signature to all, slowest of 3, ms", "%.0f", func(s *Spread) float64 { return s.National })
+	line("a national list, last signature to all, slowest of 3, ms", "%.0f", func(s *Spread) float64 {
+		return s.National
+	})
 	line("events per second accepted under load", "%.0f", func(s *Spread) float64 { return s.Loaded })
 	line("bytes on the wire per event and receiver", "%.1f", func(s *Spread) float64 { return s.WirePerEvent })
 	line("  relative to the encoded event", "%.2f", (*Spread).wire)
@@ -186,10 +212,21 @@ func (r *FederationReport) Print(w io.Writer) {
 	line("memory per node, MiB", "%.1f", func(s *Spread) float64 { return s.RSS })
 	line("goroutines per node", "%.0f", func(s *Spread) float64 { return s.Goroutines })
 
-	fmt.Fprintf(w, "\n%-34s %10s %10s %6s %11s %9s %9s\n", "events per second", "own", "catch-up", "×", "before, MiB", "highest", "mapped")
+	fmt.Fprintf(w, "\n%-34s %10s %10s %6s %11s %9s %9s\n",
+		"events per second", "own", "catch-up", "×", "before, MiB", "highest", "mapped")
 	for _, c := range r.CatchUps {
-		fmt.Fprintf(w, "%-34s %10.0f %10.0f %6.2f %11.0f %9.0f %9.0f\n", fmt.Sprintf("%d in batches of %d", c.Events, smallBatch),
-			c.LocalBulk, c.Bulk, c.overLocal(), c.MemoryBefore, c.MemoryPeak, c.MappedPeak)
-		fmt.Fprintf(w, "%-34s %10.0f %10.0f %6.2f\n", fmt.Sprintf("%d single events", c.Singles), c.LocalSingles, c.BulkSingles, c.singlesOverLocal())
+		fmt.Fprintf(
+			w,
+			"%-34s %10.0f %10.0f %6.2f %11.0f %9.0f %9.0f\n",
+			fmt.Sprintf("%d in batches of %d", c.Events, smallBatch),
+			c.LocalBulk,
+			c.Bulk,
+			c.overLocal(),
+			c.MemoryBefore,
+			c.MemoryPeak,
+			c.MappedPeak,
+		)
+		fmt.Fprintf(w, "%-34s %10.0f %10.0f %6.2f\n",
+			fmt.Sprintf("%d single events", c.Singles), c.LocalSingles, c.BulkSingles, c.singlesOverLocal())
 	}
 }

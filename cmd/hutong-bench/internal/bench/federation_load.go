@@ -29,7 +29,12 @@ func (l *load) during(ctx context.Context, f *nodetest.Federation, fn func(conte
 	for i, c := range f.Clusters {
 		group.Go(func() error {
 			_ = delay.Sleep(ctx, gap*time.Duration(i)) // push checks ctx
-			return l.push(ctx, c.Nodes[0], f.Provinces[c.Province].Authorities[loadingIssuer], gap*time.Duration(len(f.Clusters)))
+			return l.push(
+				ctx,
+				c.Nodes[0],
+				f.Provinces[c.Province].Authorities[loadingIssuer],
+				gap*time.Duration(len(f.Clusters)),
+			)
 		})
 	}
 	err := fn(ctx)

@@ -23,12 +23,18 @@ import (
 )
 
 const (
-	floodWriters = 4                      // authorities in each province, each with one request in flight
-	calmWithin   = 10 * time.Second       // the aim for a revocation under overload, and for the recovery
-	quietSamples = 5                      // revocations before and after the load
-	probeBatch   = 32                     // least events of a timed batch, so that it cannot use the room for small writes
-	probeGap     = time.Second            // between the starts of two revocations under load
-	probePause   = 400 * time.Millisecond // between two polls, which compete with the load
+	// authorities in each province, each with one request in flight
+	floodWriters = 4
+	// the aim for a revocation under overload, and for the recovery
+	calmWithin = 10 * time.Second
+	// revocations before and after the load
+	quietSamples = 5
+	// least events of a timed batch, so that it cannot use the room for small writes
+	probeBatch = 32
+	// between the starts of two revocations under load
+	probeGap = time.Second
+	// between two polls, which compete with the load
+	probePause = 400 * time.Millisecond
 )
 
 // OverloadOptions configures Overloaded.
@@ -49,27 +55,36 @@ type OverloadReport struct {
 // An Overload is the result for one number of provinces. Revocations are timed from the first attempt to send them until the last node's
 // verdict is invalid.
 type Overload struct {
-	Provinces int     `json:"provinces"`
-	Capacity  float64 `json:"capacity_events_per_s"` // accepted from writers that never pause, after a third of their time
-	Offered   float64 `json:"offered_events_per_s"`  // the writers' schedule; what is not accepted waits at the writers
-	Accepted  float64 `json:"accepted_events_per_s"`
-	Cores     float64 `json:"busy_cores"` // CPU time over the time of the overload
-	Busy      int64   `json:"busy_responses"`
-	Wait      float64 `json:"batch_wait_max_ms"` // from the first attempt to the receipt or the end of the load
-	Samples   int     `json:"samples"`
-	Before    float64 `json:"everywhere_p50_ms_before"`
-	P50       float64 `json:"everywhere_p50_ms_overloaded"`
-	Max       float64 `json:"everywhere_max_ms_overloaded"`
-	BatchP50  float64 `json:"batch_everywhere_p50_ms_overloaded"` // of one revocation at the end of a batch of other changes
-	BatchMax  float64 `json:"batch_everywhere_max_ms_overloaded"`
-	Receipt   float64 `json:"receipt_everywhere_max_ms_overloaded"` // of both kinds, from the receipt
-	Drained   float64 `json:"drained_s"`                            // from the end of the load until every node has every log
-	After     float64 `json:"everywhere_p50_ms_after"`              // starting 10 s after the end of the load
+	Provinces int `json:"provinces"`
+	// accepted from writers that never pause, after a third of their time
+	Capacity float64 `json:"capacity_events_per_s"`
+	// the writers' schedule; what is not accepted waits at the writers
+	Offered  float64 `json:"offered_events_per_s"`
+	Accepted float64 `json:"accepted_events_per_s"`
+	Cores    float64 `json:"busy_cores"` // CPU time over the time of the overload
+	Busy     int64   `json:"busy_responses"`
+	Wait     float64 `json:"batch_wait_max_ms"` // from the first attempt to the receipt or the end of the load
+	Samples  int     `json:"samples"`
+	Before   float64 `json:"everywhere_p50_ms_before"`
+	P50      float64 `json:"everywhere_p50_ms_overloaded"`
+	Max      float64 `json:"everywhere_max_ms_overloaded"`
+	// of one revocation at the end of a batch of other changes
+	BatchP50 float64 `json:"batch_everywhere_p50_ms_overloaded"`
+	BatchMax float64 `json:"batch_everywhere_max_ms_overloaded"`
+	// of both kinds, from the receipt
+	Receipt float64 `json:"receipt_everywhere_max_ms_overloaded"`
+	// from the end of the load until every node has every log
+	Drained float64 `json:"drained_s"`
+	// starting 10 s after the end of the load
+	After float64 `json:"everywhere_p50_ms_after"`
 }
 
 // Overloaded measures the capacity of a federation in this process, offers twice as much, and times revocations and the recovery.
 func Overloaded(ctx context.Context, o OverloadOptions) (*OverloadReport, error) {
-	err := cmp.Or(inRange("provinces", 2, MaxProvinces, o.Provinces...), inRange("batch", 1, statuslog.MaxEvents, o.Batch))
+	err := cmp.Or(
+		inRange("provinces", 2, MaxProvinces, o.Provinces...),
+		inRange("batch", 1, statuslog.MaxEvents, o.Batch),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +96,9 @@ func Overloaded(ctx context.Context, o OverloadOptions) (*OverloadReport, error)
 		r.Figures = &Overload{Provinces: n}
 		r.Rows = append(r.Rows, r.Figures)
 		o.Progress(fmt.Sprintf("%d provinces, start-up", n))
-		err := withProvinces(ctx, n, 1+2*floodWriters, 0, func(f *nodetest.Federation) error { return r.Figures.measure(ctx, f, o) })
+		err := withProvinces(ctx, n, 1+2*floodWriters, 0, func(f *nodetest.Federation) error {
+			return r.Figures.measure(ctx, f, o)
+		})
 		if err != nil {
 			return nil, fmt.Errorf("overloading %d provinces: %w", n, err)
 		}
@@ -112,7 +129,8 @@ func (r *Overload) measure(ctx context.Context, f *nodetest.Federation, o Overlo
 	probes.Go(func() error { return p.run(ctx, o.Duration) })
 	cpu := cpuTime()
 	end := time.Now().Add(o.Duration)
-	err = l.run(ctx, loadingIssuer+floodWriters, o.Duration, r.Offered) // the first writers do not know whether their last batch counted
+	// the first writers do not know whether their last batch counted
+	err = l.run(ctx, loadingIssuer+floodWriters, o.Duration, r.Offered)
 	r.Cores = round((cpuTime()-cpu).Seconds()/o.Duration.Seconds(), 2)
 	r.Accepted = round(float64(l.writer.events.Load())/o.Duration.Seconds(), 0)
 	r.Busy = l.busy.Load()
@@ -156,7 +174,8 @@ type prober struct {
 func (p *prober) run(ctx context.Context, d time.Duration) (err error) {
 	var group errgroup.Group
 	running := make([]sync.Mutex, len(p.f.Clusters))
-	for i, started, end := 0, 0, time.Now().Add(d); (started < 2 || time.Now().Before(end)) && err == nil; i = (i + 1) % len(running) {
+	for i, started, end := 0, 0, time.Now().Add(d); (started < 2 || time.Now().Before(end)) &&
+		err == nil; i = (i + 1) % len(running) {
 		if running[i].TryLock() {
 			events := []int{1, max(p.batch, probeBatch)}[started%2]
 			started++
@@ -200,7 +219,8 @@ func (p *prober) follow(ctx context.Context, home *localnet.Cluster, size int) e
 			return nodetest.Until(ctx, n.Name+" has the revocation", func() (bool, error) {
 				_ = delay.Sleep(ctx, probePause) // Verify checks ctx
 				v, err := n.Client.Verify(ctx, verdict.Request{Credential: text})
-				return err == nil && v.Result == verdict.Invalid && slices.ContainsFunc(v.Reasons, revoked), nil // a failed poll only adds time
+				// a failed poll only adds time
+				return err == nil && v.Result == verdict.Invalid && slices.ContainsFunc(v.Reasons, revoked), nil
 			})
 		})
 	}
@@ -264,7 +284,9 @@ func (l *flood) run(ctx context.Context, first int, d time.Duration, rate float6
 		c := l.f.Clusters[i%len(l.f.Clusters)]
 		a := l.f.Provinces[c.Province].Authorities[first+i/len(l.f.Clusters)]
 		group.Go(func() error {
-			for due := time.Now().Add(gap * time.Duration(i)); delay.Sleep(ctx, time.Until(due)) == nil; due = due.Add(gap * time.Duration(writers)) {
+			for due := time.Now().Add(
+				gap * time.Duration(i),
+			); delay.Sleep(ctx, time.Until(due)) == nil; due = due.Add(gap * time.Duration(writers)) {
 				if err := l.send(ctx, c.Nodes[0].Client, a); err != nil && ctx.Err() == nil {
 					return err
 				}

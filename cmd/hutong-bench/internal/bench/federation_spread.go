@@ -43,13 +43,15 @@ type Spread struct {
 
 	InSync float64 `json:"in_step_s"` // from the start until all nodes are connected and have all lists
 
-	IdleP50   float64 `json:"everywhere_p50_ms_idle"` // from the receipt of a revocation until the last node's verdict is invalid
+	// from the receipt of a revocation until the last node's verdict is invalid
+	IdleP50   float64 `json:"everywhere_p50_ms_idle"`
 	IdleP99   float64 `json:"everywhere_p99_ms_idle"`
 	LoadedP50 float64 `json:"everywhere_p50_ms_loaded"`
 	LoadedP99 float64 `json:"everywhere_p99_ms_loaded"`
 	Loaded    float64 `json:"loaded_events_per_s"` // acknowledged nationwide during the loaded samples
 
-	National float64 `json:"national_list_everywhere_ms"` // from its last signature until the last node has it; the slowest of three
+	// from its last signature until the last node has it; the slowest of three
+	National float64 `json:"national_list_everywhere_ms"`
 
 	WirePerEvent    float64 `json:"wire_bytes_per_event"`    // sent under load, per event and receiver
 	EncodedPerEvent float64 `json:"encoded_bytes_per_event"` // in a leaf with 32 events
@@ -145,7 +147,11 @@ func revoke(ctx context.Context, f *nodetest.Federation, home *localnet.Cluster)
 	if err := expect(home.Nodes[0], verdict.Valid); err != nil {
 		return 0, err
 	}
-	_, err := home.Nodes[0].Client.PushBatch(ctx, a.Token, a.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)))
+	_, err := home.Nodes[0].Client.PushBatch(
+		ctx,
+		a.Token,
+		a.NextBatch(trusttest.Event(handle, statuslog.StatusRevoked)),
+	)
 	if err != nil {
 		return 0, err
 	}

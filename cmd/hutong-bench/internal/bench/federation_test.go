@@ -19,7 +19,13 @@ func TestMetric(t *testing.T) {
 
 // With fewer than 100 samples, the 99th percentile is the maximum.
 func TestPercentilesOfFew(t *testing.T) {
-	for _, test := range []struct{ n, p50, p99 int }{{1, 1, 1}, {2, 1, 2}, {12, 6, 12}, {100, 50, 99}, {1000, 500, 990}} {
+	for _, test := range []struct{ n, p50, p99 int }{
+		{1, 1, 1},
+		{2, 1, 2},
+		{12, 6, 12},
+		{100, 50, 99},
+		{1000, 500, 990},
+	} {
 		var took []time.Duration
 		for i := range test.n {
 			took = append(took, time.Duration(i+1))

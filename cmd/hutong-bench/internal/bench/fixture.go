@@ -37,7 +37,11 @@ type fixture struct {
 // withFixture calls use with a new fixture that has the given number of issuers.
 func withFixture(ctx context.Context, issuers int, use func(*fixture) error) error {
 	return withTempDir(func(dir string) error {
-		p, err := sample.Open(ctx, sample.Config{Dir: filepath.Join(dir, "data"), Issuers: issuers, Neighbours: []trust.Province{"330000", "440000"}})
+		p, err := sample.Open(ctx, sample.Config{
+			Dir:        filepath.Join(dir, "data"),
+			Issuers:    issuers,
+			Neighbours: []trust.Province{"330000", "440000"},
+		})
 		if err != nil {
 			return err
 		}
@@ -105,14 +109,18 @@ func (s *fixture) verifyDocument(d *document) error {
 
 // expectValid checks that v is valid and has no reason except the allowed one.
 func expectValid(v *verdict.Verdict, allowed verdict.Finding) error {
-	if v.Result != verdict.Valid || slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool { return r.Finding != allowed }) {
+	if v.Result != verdict.Valid ||
+		slices.ContainsFunc(v.Reasons, func(r verdict.Reason) bool { return r.Finding != allowed }) {
 		return fmt.Errorf("%w: %s %v, want valid", errWrongResult, v.Result, v.Reasons)
 	}
 	return nil
 }
 
 func expectInvalid(v *verdict.Verdict, reason verdict.Finding) error {
-	return require(v.Result == verdict.Invalid && v.Has(reason), fmt.Sprintf("%s %v, want invalid with %s", v.Result, v.Reasons, reason))
+	return require(
+		v.Result == verdict.Invalid && v.Has(reason),
+		fmt.Sprintf("%s %v, want invalid with %s", v.Result, v.Reasons, reason),
+	)
 }
 
 // A signature is an SM2 signature in both encodings.
@@ -148,7 +156,10 @@ func (s *signature) selfTest() error {
 	bad := newSignature(s.Key, s.Message, flipped(s.Signature))
 	good := []bool{true, false}
 	sm2sig.VerifyBatch([]sm2sig.Signed{bad.Signed, s.Signed}, good)
-	return require(bad.reference() != nil && bad.verify() != nil && !good[0] && good[1], "a signature with a flipped bit verifies")
+	return require(
+		bad.reference() != nil && bad.verify() != nil && !good[0] && good[1],
+		"a signature with a flipped bit verifies",
+	)
 }
 
 func flipped(data []byte) []byte {

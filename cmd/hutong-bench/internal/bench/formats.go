@@ -29,7 +29,8 @@ type FormatFigures struct {
 }
 
 func (r *VerifyReport) printFormats(w io.Writer) {
-	fmt.Fprintf(w, "\n%-24s %9s %9s %8s %9s %9s\n", "verdicts by format", "raw /s", "verdict/s", "ratio", "p50 µs", "p99 µs")
+	fmt.Fprintf(w, "\n%-24s %9s %9s %8s %9s %9s\n",
+		"verdicts by format", "raw /s", "verdict/s", "ratio", "p50 µs", "p99 µs")
 	row := func(name string, f FormatFigures, ratio float64) {
 		if f.Bytes > 0 {
 			fmt.Fprintf(w, "%-24s %9.0f %9.0f %8.3f %9.0f %9.0f\n", name, f.Raw, f.Verdict, ratio, f.P50, f.P99)
@@ -63,7 +64,12 @@ func allocationRatio(all []*document) float64 {
 	return round(median(ratios), 3)
 }
 
-func (r *VerifyReport) measureFormats(ctx context.Context, s *fixture, documents map[string][]*document, d time.Duration) (err error) {
+func (r *VerifyReport) measureFormats(
+	ctx context.Context,
+	s *fixture,
+	documents map[string][]*document,
+	d time.Duration,
+) (err error) {
 	r.Figures.Formats = map[string]FormatFigures{}
 	r.Ratios.VerdictOverRaw = map[string]float64{}
 	for _, format := range Formats {
@@ -79,7 +85,11 @@ func (r *VerifyReport) measureFormats(ctx context.Context, s *fixture, documents
 }
 
 // measureDocuments measures verdicts on documents, and the ratio of their rate to that of the raw operations.
-func (s *fixture) measureDocuments(ctx context.Context, documents []*document, d time.Duration) (f FormatFigures, ratio float64, err error) {
+func (s *fixture) measureDocuments(
+	ctx context.Context,
+	documents []*document,
+	d time.Duration,
+) (f FormatFigures, ratio float64, err error) {
 	first := documents[0]
 	forged := first.parse()
 	forged.Signature = flipped(forged.Signature)
@@ -91,7 +101,12 @@ func (s *fixture) measureDocuments(ctx context.Context, documents []*document, d
 	if err := alternate(ctx, d, raw, verdicts); err != nil {
 		return f, 0, err
 	}
-	f = FormatFigures{Raw: raw.rate(), Verdict: verdicts.rate(), Bytes: len(first.text), Uncompressed: first.uncompressed}
+	f = FormatFigures{
+		Raw:          raw.rate(),
+		Verdict:      verdicts.rate(),
+		Bytes:        len(first.text),
+		Uncompressed: first.uncompressed,
+	}
 	f.Hashed = len(first.hashed)
 	for _, part := range first.deflated {
 		f.Hashed += part.hashed

@@ -211,9 +211,11 @@ func (row *EventsRow) measureLookups(g *syntheticLog) error {
 // Print writes the tables, of at most 80 columns.
 func (r *GrowthReport) Print(w io.Writer) {
 	if rows := r.Figures.Issuers; len(rows) > 0 {
-		fmt.Fprintf(w, "%12s %12s %9s %9s %9s %9s %12s\n", "issuers", "verdict µs", "over raw", "p50 µs", "p99 µs", "tables", "all tables")
+		fmt.Fprintf(w, "%12s %12s %9s %9s %9s %9s %12s\n",
+			"issuers", "verdict µs", "over raw", "p50 µs", "p99 µs", "tables", "all tables")
 		for _, row := range rows {
-			fmt.Fprintf(w, "%12d %12.1f %9.3f %9.0f %9.0f %9d", row.Issuers, row.Microseconds, row.OverRaw, row.P50, row.P99, row.Tables)
+			fmt.Fprintf(w, "%12d %12.1f %9.3f %9.0f %9.0f %9d",
+				row.Issuers, row.Microseconds, row.OverRaw, row.P50, row.P99, row.Tables)
 			if row.AllTables != nil {
 				fmt.Fprintf(w, " %12.1f", row.AllTables.Microseconds)
 			}
@@ -221,13 +223,16 @@ func (r *GrowthReport) Print(w io.Writer) {
 		}
 	}
 	if rows := r.Figures.Events; len(rows) > 0 {
-		fmt.Fprintf(w, "%12s %12s %9s %9s %9s %9s %9s\n", "events", "verdict µs", "over raw", "p50 µs", "p99 µs", "disk MiB", "mem MiB")
+		fmt.Fprintf(w, "%12s %12s %9s %9s %9s %9s %9s\n",
+			"events", "verdict µs", "over raw", "p50 µs", "p99 µs", "disk MiB", "mem MiB")
 		for _, row := range rows {
-			fmt.Fprintf(w, "%12d %12.1f %9.3f %9.0f %9.0f %9d %9d\n", row.Events, row.Microseconds, row.OverRaw, row.P50, row.P99, row.Disk, row.Memory)
+			fmt.Fprintf(w, "%12d %12.1f %9.3f %9.0f %9.0f %9d %9d\n",
+				row.Events, row.Microseconds, row.OverRaw, row.P50, row.P99, row.Disk, row.Memory)
 		}
 		fmt.Fprintf(w, "%12s %12s %9s %9s %9s\n", "events", "look-up µs", "p99 µs", "fill s", "peak MiB")
 		for _, row := range rows {
-			fmt.Fprintf(w, "%12d %12.0f %9.0f %9.1f %9d\n", row.Events, row.PresentP50, row.PresentP99, row.FillSeconds, row.Peak)
+			fmt.Fprintf(w, "%12d %12.0f %9.0f %9.1f %9d\n",
+				row.Events, row.PresentP50, row.PresentP99, row.FillSeconds, row.Peak)
 		}
 	}
 	if r.Ratios.Events > 0 {

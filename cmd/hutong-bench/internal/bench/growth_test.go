@@ -23,7 +23,11 @@ func TestGrowth(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, row := range r.Figures.Issuers {
-		if row.Issuers != []int{1, 3}[i] || row.Microseconds <= 0 || row.OverRaw <= 0 || row.Tables < row.Issuers || row.AllTables != nil {
+		if row.Issuers != []int{1, 3}[i] ||
+			row.Microseconds <= 0 ||
+			row.OverRaw <= 0 ||
+			row.Tables < row.Issuers ||
+			row.AllTables != nil {
 			t.Errorf("issuers: %+v", row)
 		}
 	}

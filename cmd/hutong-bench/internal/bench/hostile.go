@@ -204,12 +204,19 @@ func (h *hostileRun) cpuDuring(work func() error) (float64, error) {
 func (r *HostileReport) Print(w io.Writer) {
 	fmt.Fprintf(w, "%-28s %10s %7s %12s %9s  %s\n", "", "bytes", "CPU s", "revocation", "code", "outcome")
 	row := func(name string, size int, cpu float64, waits HostileWaits, answer string) {
-		fmt.Fprintf(w, "%-28s %10d %7.2f %9.1f ms %6.1f ms  %s\n", name, size, cpu, waits.Revocation, waits.Code, answer)
+		fmt.Fprintf(w, "%-28s %10d %7.2f %9.1f ms %6.1f ms  %s\n",
+			name, size, cpu, waits.Revocation, waits.Code, answer)
 	}
 	row("idle", 0, 0, r.Idle, "")
 	for i := range r.Rows {
 		t := &r.Rows[i]
 		row(t.Name, t.Bytes, t.CPU, t.HostileWaits, t.Outcome)
 	}
-	fmt.Fprintf(w, "\nCPU of all %d nodes for one input; longest latencies with %d inputs in flight; %d cores, shared with the clients.\n", r.Nodes, hostileTogether, r.Cores)
+	fmt.Fprintf(
+		w,
+		"\nCPU of all %d nodes for one input; longest latencies with %d inputs in flight; %d cores, shared with the clients.\n",
+		r.Nodes,
+		hostileTogether,
+		r.Cores,
+	)
 }

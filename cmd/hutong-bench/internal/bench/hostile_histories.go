@@ -76,5 +76,7 @@ func oneSubject(h *hostileRun) attack {
 	for i := range statuslog.MaxHistory {
 		in.Events[i].Status = "valid"
 	}
-	return attack{len(in.Events) * len(trust.Subject{}), func(ctx context.Context) (string, error) { return "accepted", h.push(ctx, in) }}
+	return attack{len(in.Events) * len(trust.Subject{}), func(ctx context.Context) (string, error) {
+		return "accepted", h.push(ctx, in)
+	}}
 }

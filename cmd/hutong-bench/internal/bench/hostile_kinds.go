@@ -65,7 +65,11 @@ var hostileKinds = []hostileKind{
 	{name: "CRL", build: longCRL, replicated: true},
 	{name: "trust list", build: longList, replicated: true},
 	{name: "another province's trust list", build: foreign((*attacker).publish), replicated: true},
-	{name: "its head, with batches", build: foreign(func(a *attacker) { a.appendBatches(hostileBatches) }), replicated: true},
+	{
+		name:       "its head, with batches",
+		build:      foreign(func(a *attacker) { a.appendBatches(hostileBatches) }),
+		replicated: true,
+	},
 	{name: "batch about one subject", build: oneSubject, replicated: true},
 	{name: "2,000 ordinary verdicts", build: verdicts(false)},
 	{name: "2,000 verdicts after floods", build: verdicts(true)},
@@ -91,9 +95,19 @@ func presenting(build func() []byte) func(*hostileRun) attack {
 
 // codeWithFace returns a code with size bytes of face claims, signed by an unlisted key.
 func codeWithFace(size int) []byte {
-	c := qrcode.Claims{Province: sample.Code, Anchor: "issuer-1", Type: titleType, Authority: "issuer", Issued: now(), Handle: [16]byte{1}}
+	c := qrcode.Claims{
+		Province:  sample.Code,
+		Anchor:    "issuer-1",
+		Type:      titleType,
+		Authority: "issuer",
+		Issued:    now(),
+		Handle:    [16]byte{1},
+	}
 	for ; size > 0; size -= qrcode.MaxFaceValue {
-		c.Face = append(c.Face, credential.Claim{Name: fmt.Sprint(len(c.Face)), Value: strings.Repeat("x", min(size, qrcode.MaxFaceValue))})
+		c.Face = append(c.Face, credential.Claim{
+			Name:  fmt.Sprint(len(c.Face)),
+			Value: strings.Repeat("x", min(size, qrcode.MaxFaceValue)),
+		})
 	}
 	return []byte(must(qrcode.Encode(c, trusttest.NewKey(), nil)))
 }
@@ -110,12 +124,18 @@ func joinRequest(h *hostileRun) attack {
 // fullBatch is a batch with the maximum number of events.
 func fullBatch(h *hostileRun) attack {
 	p := h.writer.plan(h.signers[:1], statuslog.MaxEvents, statuslog.MaxEvents)[0]
-	return attack{len(p.signed), func(ctx context.Context) (string, error) { return "accepted", h.writer.send(ctx, h.leader, p) }}
+	return attack{len(p.signed), func(ctx context.Context) (string, error) {
+		return "accepted", h.writer.send(ctx, h.leader, p)
+	}}
 }
 
 // longCRL is a CRL of the province's own CA.
 func longCRL(h *hostileRun) attack {
-	t := certs.CRLTemplate{Number: new(big.Int).SetUint64(h.writer.reserve(1) + 1), ThisUpdate: now(), NextUpdate: now() + trusttest.Day}
+	t := certs.CRLTemplate{
+		Number:     new(big.Int).SetUint64(h.writer.reserve(1) + 1),
+		ThisUpdate: now(),
+		NextUpdate: now() + trusttest.Day,
+	}
 	for i := range hostileRevoked {
 		serial := binary.BigEndian.AppendUint32([]byte{2, 5, 1}, uint32(i)) // a DER INTEGER
 		t.Entries = append(t.Entries, certs.RevokedEntry{SerialDER: serial, Revoked: now() - 1})

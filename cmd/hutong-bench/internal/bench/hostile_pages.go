@@ -23,11 +23,23 @@ const (
 func showing(thousands int) func(*hostileRun) attack {
 	return func(h *hostileRun) attack {
 		p := h.Provinces[sample.Code]
-		a := p.AddAuthority(trusttest.Grant{ID: fmt.Sprint("drawn-", len(p.Lists)), Types: []string{titleType}, Operated: true})
+		a := p.AddAuthority(trusttest.Grant{
+			ID:       fmt.Sprint("drawn-", len(p.Lists)),
+			Types:    []string{titleType},
+			Operated: true,
+		})
 		p.NewAnchors[len(p.NewAnchors)-1].Formats = []string{ofd.Format}
 		must(h.leader.PublishList(h.ctx, p.NextList(nil).Raw))
-		by := ofdtest.Value{Form: ofdtest.Message, Signer: ofdtest.Holder{Certificate: a.Certificate, Key: a.Key}, Time: now()}
-		file := costly.Page(panicOnFatal{}, thousands, hostileImage).Sign(panicOnFatal{}, ofdtest.Signing{Value: by}).Zip(panicOnFatal{})
+		by := ofdtest.Value{
+			Form:   ofdtest.Message,
+			Signer: ofdtest.Holder{Certificate: a.Certificate, Key: a.Key},
+			Time:   now(),
+		}
+		file := costly.Page(
+			panicOnFatal{},
+			thousands,
+			hostileImage,
+		).Sign(panicOnFatal{}, ofdtest.Signing{Value: by}).Zip(panicOnFatal{})
 		return attack{len(file), func(ctx context.Context) (string, error) {
 			shown, err := h.leader.ShowPage(ctx, "", verdict.Request{Credential: string(file)}, 1)
 			switch {

@@ -71,7 +71,10 @@ func (s *fixture) withServer(use func(*server) error) (err error) {
 		defer cancel()
 		err = errors.Join(err, front.Shutdown(ctx), wait())
 	}()
-	h := &server{address: l.Addr().String(), batch: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: cores()}}}
+	h := &server{
+		address: l.Addr().String(),
+		batch:   &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: cores()}},
+	}
 	defer h.batch.CloseIdleConnections()
 	return h.withClients(use)
 }
@@ -99,12 +102,17 @@ func (h *server) selfTest(s *fixture) error {
 	if err := cmp.Or(err, strictjson.UnmarshalResponse(body, &v)); err != nil {
 		return err
 	}
-	return require(v.Result == verdict.Valid && v.Credential != nil && v.Credential.Digest.String() == string(s.good[0].digest), string(body))
+	return require(
+		v.Result == verdict.Valid && v.Credential != nil && v.Credential.Digest.String() == string(s.good[0].digest),
+		string(body),
+	)
 }
 
 // singles verifies one code per request, on one keep-alive connection per worker.
 func (h *server) singles(codes []*document) *workload {
-	return newWorkload(clients, 1, func(worker int) func() error { return cycle(codes, worker*stride, h.clients[worker].expectValid) })
+	return newWorkload(clients, 1, func(worker int) func() error {
+		return cycle(codes, worker*stride, h.clients[worker].expectValid)
+	})
 }
 
 // A plainClient is a minimal HTTP client. It shares the cores with the server and should use as little of them as possible.
@@ -136,7 +144,11 @@ func checkResponse(body, prefix []byte, d *document) error {
 
 // verify posts a credential and returns the response body, which is valid until the next call.
 func (c *plainClient) verify(text string) ([]byte, error) {
-	c.send = fmt.Appendf(c.send[:0], "POST /v1/verify HTTP/1.1\r\nHost: bench\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s", len(text), text)
+	c.send = fmt.Appendf(
+		c.send[:0],
+		"POST /v1/verify HTTP/1.1\r\nHost: bench\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n%s",
+		len(text), text,
+	)
 	if _, err := c.conn.Write(c.send); err != nil {
 		return nil, err
 	}

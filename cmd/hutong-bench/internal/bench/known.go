@@ -31,7 +31,9 @@ func newKnownKeys(like []*signature) *knownKeys {
 		public[i] = keys[i].Public()
 	}
 	for i, s := range like[:knownSignatures] {
-		sign := func(by int) *signature { return newSignature(public[by], s.Message, must(keys[by].SignRaw(s.Message))) }
+		sign := func(by int) *signature {
+			return newSignature(public[by], s.Message, must(keys[by].SignRaw(s.Message)))
+		}
 		k.one = append(k.one, sign(knownIssuers))
 		k.many = append(k.many, sign(i%knownIssuers))
 	}
@@ -60,7 +62,8 @@ func (k *knownKeys) batches() *workload {
 // checkTables returns an error if any verification ran without a table, which invalidates the measurement.
 func (k *knownKeys) checkTables() error {
 	if s := k.tables.Stats(); s.Missed > 0 || s.Tables != knownIssuers+1 {
-		return fmt.Errorf("measuring known keys: %d of %d keys have tables, %d verifications had none", s.Tables, s.Known, s.Missed)
+		return fmt.Errorf("measuring known keys: %d of %d keys have tables, %d verifications had none",
+			s.Tables, s.Known, s.Missed)
 	}
 	return nil
 }

@@ -40,7 +40,8 @@ func (m *registryRun) lookUp(ctx context.Context) (err error) {
 	absent := make([]expectation, lookupSample)
 	for i := range absent {
 		absent[i].subject = revocation(m.writer.reserve(1)).Subject
-		if err := errors.Join(check(present[i]), check(absent[i])); err != nil { // warms the caches, as in a serving node
+		// warms the caches, as in a serving node
+		if err := errors.Join(check(present[i]), check(absent[i])); err != nil {
 			return err
 		}
 	}
@@ -116,8 +117,12 @@ func expect(r *consensus.Registry, want expectation) error {
 	if e.Operator {
 		e.Ref.Index = 0
 	}
-	if e.Ref != want.ref || e.Authority != want.authority || e.Operator != want.operator || e.Status != statuslog.StatusRevoked {
-		return fmt.Errorf("%w: found an event at %+v by %s, want %+v by %s", errWrongResult, e.Ref, e.Authority, want.ref, want.authority)
+	if e.Ref != want.ref ||
+		e.Authority != want.authority ||
+		e.Operator != want.operator ||
+		e.Status != statuslog.StatusRevoked {
+		return fmt.Errorf("%w: found an event at %+v by %s, want %+v by %s",
+			errWrongResult, e.Ref, e.Authority, want.ref, want.authority)
 	}
 	return nil
 }

@@ -46,8 +46,12 @@ type mirrorRun struct {
 // Mirror measures a node and its mirror, which are child processes.
 func Mirror(ctx context.Context, o MirrorOptions) (*MirrorReport, error) {
 	err := cmp.Or(
-		inRange("lists", 2, MaxProvinces, o.Lists), inRange("anchors", 1, maxAnchors, o.Anchors), inRange("events", 1000, MaxEvents, o.Events),
-		inRange("followers", 1, 1000, o.Followers), inRange("limit-mb", 64, 1<<20, o.LimitMB), inRange("head-interval", 1, 120, o.HeadInterval),
+		inRange("lists", 2, MaxProvinces, o.Lists),
+		inRange("anchors", 1, maxAnchors, o.Anchors),
+		inRange("events", 1000, MaxEvents, o.Events),
+		inRange("followers", 1, 1000, o.Followers),
+		inRange("limit-mb", 64, 1<<20, o.LimitMB),
+		inRange("head-interval", 1, 120, o.HeadInterval),
 	)
 	if err != nil {
 		return nil, err
@@ -55,8 +59,20 @@ func Mirror(ctx context.Context, o MirrorOptions) (*MirrorReport, error) {
 	if o.Duration < 100*time.Millisecond || o.Duration > time.Hour {
 		return nil, fmt.Errorf("--duration %s, want 100ms to 1h", o.Duration)
 	}
-	r := &MirrorReport{Bench: "mirror", Lists: o.Lists, Anchors: o.Anchors, Events: o.Events, Followers: o.Followers, Cores: cores()}
-	m := &mirrorRun{MirrorReport: r, options: o, interval: time.Duration(o.HeadInterval) * time.Second, hutong: o.Hutong}
+	r := &MirrorReport{
+		Bench:     "mirror",
+		Lists:     o.Lists,
+		Anchors:   o.Anchors,
+		Events:    o.Events,
+		Followers: o.Followers,
+		Cores:     cores(),
+	}
+	m := &mirrorRun{
+		MirrorReport: r,
+		options:      o,
+		interval:     time.Duration(o.HeadInterval) * time.Second,
+		hutong:       o.Hutong,
+	}
 	m.stopHeads = func() error { return nil }
 	if group, err := newCgroup(o.LimitMB * 1e6); err != nil {
 		r.Notes = []string{fmt.Sprintf("without the cgroup (%v)", err)}
@@ -106,7 +122,10 @@ func (m *mirrorRun) startNode(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	m.stopHeads = sample.Background(func(ctx context.Context) error { return m.signHeads(ctx, m.interval) }, func() error { return nil })
+	m.stopHeads = sample.Background(
+		func(ctx context.Context) error { return m.signHeads(ctx, m.interval) },
+		func() error { return nil },
+	)
 	if m.NodeRSS, err = m.idleNode(ctx, m.interval); err != nil {
 		return err
 	}
@@ -197,7 +216,8 @@ func (m *mirrorRun) load(ctx context.Context) error {
 		})
 	})
 	m.MirrorRSS = mib(memoryOf(m.mirror.Process().Pid).peak)
-	m.options.Progress(fmt.Sprintf("per CPU second: node %.0f, mirror %.0f with at most %.0f MiB", m.Busy.NodePerCPU, m.Busy.MirrorPerCPU, m.MirrorRSS))
+	m.options.Progress(fmt.Sprintf("per CPU second: node %.0f, mirror %.0f with at most %.0f MiB",
+		m.Busy.NodePerCPU, m.Busy.MirrorPerCPU, m.MirrorRSS))
 	return errors.Join(err, m.mirror.Exited())
 }
 
@@ -257,7 +277,9 @@ func (m *mirrorRun) firstVerdicts(ctx context.Context) (err error) {
 	if m.Restart, err = middle(func() (Start, error) { return restart(ctx, m.mirror, m.busy[0]) }); err != nil {
 		return err
 	}
-	m.Verify, err = middle(func() (Start, error) { return m.verifyOffline(ctx, m.mirror.DataDir(), m.options.Hutong...) })
+	m.Verify, err = middle(func() (Start, error) {
+		return m.verifyOffline(ctx, m.mirror.DataDir(), m.options.Hutong...)
+	})
 	m.FirstVerdict = max(m.Restart.Seconds, m.Verify.Seconds)
 	return err
 }

@@ -109,7 +109,12 @@ func (c *country) send(i int, first uint64, events int) error {
 		a := p.Authorities[len(p.Leaves)%len(p.Authorities)]
 		p.Append(now(), a.NextBatch(revocations(first+uint64(done), min(smallBatch, events-done))...))
 	}
-	b := filestest.NewBase(filestest.Province{National: c.National(), Head: p.NextHead(now(), nil), List: p.Lists[0].Raw, Leaves: p.Leaves})
+	b := filestest.NewBase(filestest.Province{
+		National: c.National(),
+		Head:     p.NextHead(now(), nil),
+		List:     p.Lists[0].Raw,
+		Leaves:   p.Leaves,
+	})
 	entries := slices.Replace(c.base.Provinces, i, min(i+1, len(c.base.Provinces)), b.Manifest.Provinces...)
 	b.Manifest.Number = c.base.Number + 1
 	b.Manifest.Provinces = entries

@@ -15,12 +15,18 @@ type MirrorReport struct {
 	CgroupMB  int    `json:"cgroup_mb"` // 0 without a cgroup
 	Cores     int    `json:"cores"`
 
-	NodeRSS        float64 `json:"node_rss_mib"`       // idle after a restart, with the lists
-	MirrorRSS      float64 `json:"mirror_rss_mib"`     // the peak, from the download of the events to the end of the load
-	FirstVerdict   float64 `json:"first_verdict_s"`    // the slower of Restart and Verify
-	Revocation     float64 `json:"revocation_ms"`      // median, from the upstream's receipt until the mirror's verdict
-	RevocationBusy float64 `json:"revocation_busy_ms"` // the same, right after another
-	RevocationMax  float64 `json:"revocation_max_ms"`  // the slowest
+	// idle after a restart, with the lists
+	NodeRSS float64 `json:"node_rss_mib"`
+	// the peak, from the download of the events to the end of the load
+	MirrorRSS float64 `json:"mirror_rss_mib"`
+	// the slower of Restart and Verify
+	FirstVerdict float64 `json:"first_verdict_s"`
+	// median, from the upstream's receipt until the mirror's verdict
+	Revocation float64 `json:"revocation_ms"`
+	// the same, right after another
+	RevocationBusy float64 `json:"revocation_busy_ms"`
+	// the slowest
+	RevocationMax float64 `json:"revocation_max_ms"`
 
 	Restart Start `json:"mirror_restart"`  // median of 3, with the events
 	Verify  Start `json:"verify_registry"` // the same, on the mirror's folder
@@ -111,7 +117,8 @@ func (r *MirrorReport) Print(w io.Writer) {
 	start("first verdict, verify --registry", r.Verify)
 	line("verdicts per CPU second, busy", "mirror %.0f, node %.0f", r.Busy.MirrorPerCPU, r.Busy.NodePerCPU)
 	line("  each of another anchor", "mirror %.0f, node %.0f", r.Cold.MirrorPerCPU, r.Cold.NodePerCPU)
-	line("delay of a revocation", "%.0f ms, busy %.0f ms, at most %.0f ms", r.Revocation, r.RevocationBusy, r.RevocationMax)
+	line("delay of a revocation", "%.0f ms, busy %.0f ms, at most %.0f ms",
+		r.Revocation, r.RevocationBusy, r.RevocationMax)
 	line("CPU of the idle upstream", "%.1f %%, with %d followers %.1f %%", r.IdleAlone, r.Followers, r.IdleFollowed)
 	line("traffic of an idle mirror", "%.0f bytes a second", r.IdleBytes)
 	download("download of the lists", r.ListsDownload)

@@ -27,14 +27,20 @@ func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64
 	if err := c.node.Start(); err != nil {
 		return 0, err
 	}
-	err := localnet.Retry(ctx, "the node to take the national lists", localnet.Timeout, func(ctx context.Context) error {
-		for _, raw := range c.Raws() {
-			if _, err := c.node.Client.PublishNational(ctx, raw); err != nil {
-				return err
+	err := localnet.Retry(
+		ctx,
+		"the node to take the national lists",
+		localnet.Timeout,
+		func(ctx context.Context) error {
+			for _, raw := range c.Raws() {
+				if _, err := c.node.Client.PublishNational(ctx, raw); err != nil {
+					return err
+				}
 			}
-		}
-		return nil
-	}, c.node)
+			return nil
+		},
+		c.node,
+	)
 	if err != nil {
 		return 0, err
 	}
@@ -47,7 +53,10 @@ func (c *country) idleNode(ctx context.Context, interval time.Duration) (float64
 	if _, err := restart(ctx, c.node, c.busy[0]); err != nil {
 		return 0, err
 	}
-	err = cmp.Or(localnet.Retry(ctx, "the node to be ready", syncWithin, c.node.Ready, c.node), delay.Sleep(ctx, interval/3))
+	err = cmp.Or(
+		localnet.Retry(ctx, "the node to be ready", syncWithin, c.node.Ready, c.node),
+		delay.Sleep(ctx, interval/3),
+	)
 	return mib(memoryOf(c.node.Process().Pid).resident), err
 }
 

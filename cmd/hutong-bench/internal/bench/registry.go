@@ -95,8 +95,10 @@ func Registry(ctx context.Context, o RegistryOptions) (*RegistryReport, error) {
 	if err := inRange("events", 1000, MaxEvents, o.Events); err != nil {
 		return nil, err
 	}
-	o.Progress(fmt.Sprintf("%d nodes, %d events in batches of %d and %d by %d authorities, then single events by %d writers, on %d cores",
-		clusterNodes, o.Events, statuslog.MaxEvents, smallBatch, bulkSenders, manyWriters, cores()))
+	o.Progress(fmt.Sprintf(
+		"%d nodes, %d events in batches of %d and %d by %d authorities, then single events by %d writers, on %d cores",
+		clusterNodes, o.Events, statuslog.MaxEvents, smallBatch, bulkSenders, manyWriters, cores(),
+	))
 	f := RegistryFigures{Nodes: clusterNodes, Cores: cores(), Writers: manyWriters, BulkSenders: bulkSenders}
 	err := withCluster(ctx, o.Binary, manyWriters, func(c *cluster) error {
 		m := &registryRun{cluster: c, options: o, figures: &f}
@@ -104,8 +106,13 @@ func Registry(ctx context.Context, o RegistryOptions) (*RegistryReport, error) {
 			name string
 			run  func(context.Context) error
 		}{
-			{"bulk", m.writeBulk}, {"compactions", m.waitCompactions}, {"one writer", m.writeAlone}, {"single events", m.writeSingles},
-			{"memory and restart", m.restart}, {"look-ups", m.lookUp}, {"snapshot", m.snapshot},
+			{"bulk", m.writeBulk},
+			{"compactions", m.waitCompactions},
+			{"one writer", m.writeAlone},
+			{"single events", m.writeSingles},
+			{"memory and restart", m.restart},
+			{"look-ups", m.lookUp},
+			{"snapshot", m.snapshot},
 		} {
 			o.Progress(stage.name)
 			if err := stage.run(ctx); err != nil {
@@ -133,7 +140,11 @@ type registryRun struct {
 }
 
 // throughput measures one kind of write and waits until all nodes have applied it.
-func (m *registryRun) throughput(ctx context.Context, senders []*trusttest.Authority, total, size int) (float64, error) {
+func (m *registryRun) throughput(
+	ctx context.Context,
+	senders []*trusttest.Authority,
+	total, size int,
+) (float64, error) {
 	rate, err := m.writer.throughput(ctx, m.own, senders, total, size)
 	if err != nil {
 		return 0, err
@@ -309,17 +320,26 @@ func (r *RegistryReport) Print(w io.Writer) {
 	}
 	latency("fsync of a 4 KiB append (baseline, ×)", f.FsyncP50, f.FsyncP99, 1, 1)
 	latency("one event, one writer, operator signs", f.CommitP50, f.CommitP99, q.CommitP50, q.CommitP99)
-	latency("one event, one writer, authority signs", f.AuthorityCommitP50, f.AuthorityCommitP99, q.AuthorityCommitP50, q.AuthorityCommitP99)
+	latency(
+		"one event, one writer, authority signs",
+		f.AuthorityCommitP50,
+		f.AuthorityCommitP99,
+		q.AuthorityCommitP50,
+		q.AuthorityCommitP99,
+	)
 	fmt.Fprintf(w, "\n%-43s %9s %9s %7s\n", "", "rate /s", "p50 µs", "p99 µs")
 	rate := func(what string, perSecond float64) { fmt.Fprintf(w, "%-43s %9.0f\n", what, perSecond) }
 	rate(fmt.Sprintf("single events, %d writers, operator signs", f.Writers), f.Singles)
 	rate(fmt.Sprintf("single events, %d writers, authorities sign", f.Writers), f.AuthoritySingles)
 	rate(fmt.Sprintf("events in batches of %d, %d authorities", statuslog.MaxEvents, f.BulkSenders), f.Bulk)
 	rate(fmt.Sprintf("events in batches of %d, %d authorities", smallBatch, f.BulkSenders), f.SmallBulk)
-	fmt.Fprintf(w, "%-43s %9.0f %9.1f %7.1f\n", "look-ups of a subject with an event", f.PresentRate, f.PresentP50, f.PresentP99)
-	fmt.Fprintf(w, "%-43s %9.0f %9.1f %7.1f\n", "look-ups of a subject without an event", f.AbsentRate, f.AbsentP50, f.AbsentP99)
+	fmt.Fprintf(w, "%-43s %9.0f %9.1f %7.1f\n",
+		"look-ups of a subject with an event", f.PresentRate, f.PresentP50, f.PresentP99)
+	fmt.Fprintf(w, "%-43s %9.0f %9.1f %7.1f\n",
+		"look-ups of a subject without an event", f.AbsentRate, f.AbsentP50, f.AbsentP99)
 	fmt.Fprintf(w, "\n%-43s %9.0f, at most %.0f\n", "memory of a node, MiB", f.RSS, f.PeakRSS)
-	fmt.Fprintf(w, "%-43s %9.0f, of which state %.0f\n", "bytes per event in the data directory", f.BytesPerEvent, f.StateBytes)
+	fmt.Fprintf(w, "%-43s %9.0f, of which state %.0f\n",
+		"bytes per event in the data directory", f.BytesPerEvent, f.StateBytes)
 	fmt.Fprintf(w, "%-43s %9.1f\n", "seconds of compactions after the bulk", f.Compactions)
 	fmt.Fprintf(w, "%-43s %9.2f\n", "seconds from a node's start until ready", f.Restart)
 	fmt.Fprintf(w, "\n%d events in %d batches at the end; every response was checked.\n", f.Events, f.Leaves)

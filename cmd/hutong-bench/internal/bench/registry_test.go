@@ -60,12 +60,16 @@ func TestSignedPushesAreReadableBatches(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !s.Verify(by[0].StatusKey.Public()) || s.Number != p.number || s.Digest != p.digest || len(s.Events) != p.events {
+		if !s.Verify(by[0].StatusKey.Public()) ||
+			s.Number != p.number ||
+			s.Digest != p.digest ||
+			len(s.Events) != p.events {
 			t.Errorf("batch %d reads as %+v", p.number, s.Batch)
 		}
 		for i, e := range s.Events {
 			if seen[e.Subject] || e.Subject != p.expectation(uint64(i)).subject {
-				t.Errorf("event %d of batch %d has a subject that is duplicated or is not the expected one", i, p.number)
+				t.Errorf("event %d of batch %d has a subject that is duplicated or is not the expected one",
+					i, p.number)
 			}
 			seen[e.Subject] = true
 		}
@@ -74,8 +78,19 @@ func TestSignedPushesAreReadableBatches(t *testing.T) {
 
 // A receipt for a different batch is an error.
 func TestReceiptsAreChecked(t *testing.T) {
-	p := &push{by: &trusttest.Authority{Province: sample.Code, Grant: trusttest.Grant{Code: "A"}}, number: 7, digest: trust.Digest{1}}
-	good := api.Receipt{Province: sample.Code, Authority: "A", Number: 7, Position: 3, Index: 9, Digest: trust.Digest{1}}
+	p := &push{
+		by:     &trusttest.Authority{Province: sample.Code, Grant: trusttest.Grant{Code: "A"}},
+		number: 7,
+		digest: trust.Digest{1},
+	}
+	good := api.Receipt{
+		Province:  sample.Code,
+		Authority: "A",
+		Number:    7,
+		Position:  3,
+		Index:     9,
+		Digest:    trust.Digest{1},
+	}
 	if err := p.check(good); err != nil {
 		t.Errorf("check(the batch's receipt) = %v, want nil", err)
 	}
@@ -111,7 +126,11 @@ func TestSamplePositions(t *testing.T) {
 	for i, p := range w.plan(signers(2), 10, 4) {
 		p.position = uint64(100 + i)
 		w.record(p)
-		w.record(&push{by: &trusttest.Authority{Grant: trusttest.Grant{Operated: true}}, events: 1, position: uint64(200 + i/2)})
+		w.record(&push{
+			by:       &trusttest.Authority{Grant: trusttest.Grant{Operated: true}},
+			events:   1,
+			position: uint64(200 + i/2),
+		})
 		for j, e := range revocations(p.first, p.events) {
 			where[e.Subject] = statuslog.EventRef{Position: p.position, Index: uint32(j)}
 		}

@@ -55,7 +55,14 @@ func TestFederationOfTwo(t *testing.T) {
 	if err := json.Unmarshal(encoded, &read); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"everywhere_p99_ms_idle", "everywhere_p99_ms_loaded", "rss_mib_per_node", "provinces", "samples", "cores"} {
+	for _, name := range []string{
+		"everywhere_p99_ms_idle",
+		"everywhere_p99_ms_loaded",
+		"rss_mib_per_node",
+		"provinces",
+		"samples",
+		"cores",
+	} {
 		if _, ok := read.Figures[name]; !ok {
 			t.Errorf("the JSON object has no figures.%s", name)
 		}
@@ -75,7 +82,12 @@ func TestFederationOfTwo(t *testing.T) {
 }
 
 func TestOverloadOfTwo(t *testing.T) {
-	report, err := Overloaded(t.Context(), OverloadOptions{Provinces: []int{2}, Duration: time.Second, Batch: 32, Progress: func(string) {}})
+	report, err := Overloaded(t.Context(), OverloadOptions{
+		Provinces: []int{2},
+		Duration:  time.Second,
+		Batch:     32,
+		Progress:  func(string) {},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -153,8 +165,19 @@ func TestVerify(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{`"bench":"verify"`, `"figures":{`, `"ratios":{`, `"in_process":`, `"http":`, `"http_batch":`,
-		`"known_key_over_gmsm":`, `"known_keys_64_over_gmsm":`, `"batch_over_gmsm":`, `"verdict_over_raw":{"ofd":`, `"ofd_memory_over_unpacked":`} {
+	for _, want := range []string{
+		`"bench":"verify"`,
+		`"figures":{`,
+		`"ratios":{`,
+		`"in_process":`,
+		`"http":`,
+		`"http_batch":`,
+		`"known_key_over_gmsm":`,
+		`"known_keys_64_over_gmsm":`,
+		`"batch_over_gmsm":`,
+		`"verdict_over_raw":{"ofd":`,
+		`"ofd_memory_over_unpacked":`,
+	} {
 		if !strings.Contains(string(raw), want) {
 			t.Errorf("JSON %s does not hold %s", raw, want)
 		}

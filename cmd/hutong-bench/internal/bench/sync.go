@@ -64,9 +64,11 @@ func (r *SyncReport) Print(w io.Writer) {
 	f := r.Figures
 	fmt.Fprintf(w, "PostgreSQL, four nodes and the connector, on %d cores\n\n", f.Cores)
 	fmt.Fprintf(w, "first load of %d rows: %.0f statuses per second\n", f.Rows, f.PerSecond)
-	fmt.Fprintf(w, "from an UPDATE to the verdict in another province: %.0f ms (median), %.0f ms (slowest)\n", f.Everywhere, f.Slowest)
+	fmt.Fprintf(w, "from an UPDATE to the verdict in another province: %.0f ms (median), %.0f ms (slowest)\n",
+		f.Everywhere, f.Slowest)
 	fmt.Fprintf(w, "comparison of %d rows: %.1f s, %.0f MiB\n", f.CompareRows, f.CompareTime, f.CompareBytes)
-	fmt.Fprintf(w, "first load of PDFs of 1.3 MB: %.0f per second, %.1f ms of processor time each\n", f.FilesPerSecond, f.FileCPU)
+	fmt.Fprintf(w, "first load of PDFs of 1.3 MB: %.0f per second, %.1f ms of processor time each\n",
+		f.FilesPerSecond, f.FileCPU)
 }
 
 // A syncRun is one authority with its database.
@@ -80,8 +82,12 @@ type syncRun struct {
 
 // Sync measures `hutong issuer sync` against PostgreSQL.
 func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
-	err = cmp.Or(inRange("files", 1, 100_000, o.Files),
-		inRange("rows", 100, MaxEvents, o.Rows), inRange("samples", 1, 100, o.Samples), inRange("compare-rows", o.Rows, MaxEvents, o.CompareRows))
+	err = cmp.Or(
+		inRange("files", 1, 100_000, o.Files),
+		inRange("rows", 100, MaxEvents, o.Rows),
+		inRange("samples", 1, 100, o.Samples),
+		inRange("compare-rows", o.Rows, MaxEvents, o.CompareRows),
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -97,13 +103,29 @@ func Sync(ctx context.Context, o SyncOptions) (_ *SyncReport, err error) {
 		cfg.Log.Level = "warn"
 		cfg.API.Rate = config.Rate{PerSecond: 200, Burst: 400}
 	}
-	home := nodetest.ClusterPlan{Province: sample.Code, Nodes: clusterNodes, TLS: true, SubjectKey: true, Authorities: grants("office-", 1), Configure: configure}
+	home := nodetest.ClusterPlan{
+		Province:    sample.Code,
+		Nodes:       clusterNodes,
+		TLS:         true,
+		SubjectKey:  true,
+		Authorities: grants("office-", 1),
+		Configure:   configure,
+	}
 	home.Authorities[0].Operated = true
 	r := &SyncReport{Bench: "sync", Figures: SyncFigures{Rows: o.Rows, Cores: cores()}}
-	plan := nodetest.Plan{Binary: o.Binary, Clusters: []nodetest.ClusterPlan{home, {Province: "330000", Configure: configure}}}
+	plan := nodetest.Plan{
+		Binary:   o.Binary,
+		Clusters: []nodetest.ClusterPlan{home, {Province: "330000", Configure: configure}},
+	}
 	return r, withFederation(ctx, plan, func(f *nodetest.Federation) error {
 		s := &syncRun{o, f, f.Provinces[sample.Code].Authorities[0], db, &r.Figures}
-		for _, step := range []func(context.Context) error{s.requireHeartbeats, s.firstLoad, s.follow, s.compare, s.files} {
+		for _, step := range []func(context.Context) error{
+			s.requireHeartbeats,
+			s.firstLoad,
+			s.follow,
+			s.compare,
+			s.files,
+		} {
 			if err := step(ctx); err != nil {
 				return err
 			}
@@ -142,13 +164,18 @@ func (s *syncRun) insert(ctx context.Context, from, to int, word string) error {
 
 // command returns the connector for the table. --limit stands for the confirmation that a first load of only adverse rows needs.
 func (s *syncRun) command(ctx context.Context, args ...string) *exec.Cmd {
-	return s.connector(ctx, "sync", append(args, "--query", "SELECT identifier, status, changed FROM licences", "--limit", strconv.Itoa(s.Rows))...)
+	return s.connector(
+		ctx,
+		"sync",
+		append(args, "--query", "SELECT identifier, status, changed FROM licences", "--limit", strconv.Itoa(s.Rows))...,
+	)
 }
 
 // connector returns `hutong issuer sync` with a state directory of some name.
 func (s *syncRun) connector(ctx context.Context, state string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, s.Binary, append([]string{
-		"issuer", "sync", "--node", s.Nodes()[0].Client.Base(), "--state", filepath.Join(s.Clusters[0].Dir, state), "--lang", "en",
+		"issuer", "sync", "--node", s.Nodes()[0].Client.Base(),
+		"--state", filepath.Join(s.Clusters[0].Dir, state), "--lang", "en",
 	}, args...)...)
 	cmd.Env = append(os.Environ(), "HUTONG_TOKEN="+s.office.Token, "HUTONG_DATABASE="+s.db.Address)
 	return cmd
@@ -159,7 +186,10 @@ func (s *syncRun) firstLoad(ctx context.Context) error {
 	err := cmp.Or(
 		s.db.Exec(ctx, "CREATE UNLOGGED TABLE licences (identifier text, status text, changed timestamptz)"),
 		s.insert(ctx, 0, s.Rows/2, "注销"), s.insert(ctx, s.Rows/2, s.Rows, "暂扣"),
-		s.db.Exec(ctx, "CREATE INDEX by_identifier ON licences (identifier); CREATE INDEX by_time ON licences (changed); ANALYZE licences"),
+		s.db.Exec(
+			ctx,
+			"CREATE INDEX by_identifier ON licences (identifier); CREATE INDEX by_time ON licences (changed); ANALYZE licences",
+		),
 		s.WaitLists(ctx, s.Nodes()[0]), s.WaitLists(ctx, s.Clusters[1].Nodes[0]))
 	if err != nil {
 		return err
@@ -172,7 +202,9 @@ func (s *syncRun) firstLoad(ctx context.Context) error {
 	took := time.Since(start)
 	for page := (api.OwnBatches{More: true}); page.More; {
 		after := page.Next
-		page, err = client.WhileBusy(ctx, func() (api.OwnBatches, error) { return s.Nodes()[0].Client.OwnBatches(ctx, s.office.Token, after) })
+		page, err = client.WhileBusy(ctx, func() (api.OwnBatches, error) {
+			return s.Nodes()[0].Client.OwnBatches(ctx, s.office.Token, after)
+		})
 		if err != nil {
 			return err
 		}
@@ -227,11 +259,15 @@ func (s *syncRun) follow(ctx context.Context) error {
 			claims := s.office.Claims()
 			claims.Handle = s.SubjectKeys[sample.Code].Handle(s.id(n))
 			code := s.office.Encode(claims)
-			if err := cmp.Or(await(code, verdict.Valid), delay.Sleep(ctx, rand.N(time.Second))); err != nil { // at any time between two polls
+			// at any time between two polls
+			if err := cmp.Or(await(code, verdict.Valid), delay.Sleep(ctx, rand.N(time.Second))); err != nil {
 				return err
 			}
 			start := time.Now()
-			err := s.db.Exec(ctx, "UPDATE licences SET status = '吊销', changed = now() WHERE identifier = '"+s.id(n)+"'")
+			err := s.db.Exec(
+				ctx,
+				"UPDATE licences SET status = '吊销', changed = now() WHERE identifier = '"+s.id(n)+"'",
+			)
 			if err != nil {
 				return err
 			}
@@ -249,7 +285,10 @@ func (s *syncRun) follow(ctx context.Context) error {
 func (s *syncRun) compare(ctx context.Context) error {
 	s.f.CompareRows = max(s.CompareRows, s.Rows+s.Samples)
 	s.Progress(fmt.Sprintf("filling the table to %d rows", s.f.CompareRows))
-	err := cmp.Or(s.db.Exec(ctx, "DROP INDEX by_identifier, by_time"), s.insert(ctx, s.Rows+s.Samples, s.f.CompareRows, "正常"))
+	err := cmp.Or(
+		s.db.Exec(ctx, "DROP INDEX by_identifier, by_time"),
+		s.insert(ctx, s.Rows+s.Samples, s.f.CompareRows, "正常"),
+	)
 	if err != nil {
 		return err
 	}

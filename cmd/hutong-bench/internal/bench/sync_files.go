@@ -39,5 +39,8 @@ func (s *syncRun) files(ctx context.Context) error {
 	}
 	s.f.FilesPerSecond = float64(s.Files) / time.Since(start).Seconds()
 	s.f.FileCPU = milliseconds(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()) / float64(s.Files)
-	return require(strings.Contains(string(output), fmt.Sprintf("statuses sent: %d\n", s.Files)), "not every file was affirmed: "+string(output))
+	return require(
+		strings.Contains(string(output), fmt.Sprintf("statuses sent: %d\n", s.Files)),
+		"not every file was affirmed: "+string(output),
+	)
 }

@@ -94,7 +94,12 @@ type syntheticTx struct {
 }
 
 // Events implements registry.StatusReader.
-func (r syntheticTx) Events(p trust.Province, authority string, kind statuslog.Kind, s trust.Subject) ([]statuslog.Entry, error) {
+func (r syntheticTx) Events(
+	p trust.Province,
+	authority string,
+	kind statuslog.Kind,
+	s trust.Subject,
+) ([]statuslog.Entry, error) {
 	if kind != statuslog.KindCredential && kind != statuslog.KindDispute {
 		return r.ReadTx.Events(p, authority, kind, s)
 	}

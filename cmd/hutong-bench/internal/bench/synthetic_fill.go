@@ -27,7 +27,10 @@ const (
 
 // place returns the place of the event whose subject is the rank-th smallest. Neighbours are in different leaves.
 func (g *syntheticLog) place(rank uint64) statuslog.EventRef {
-	return statuslog.EventRef{Position: uint64(g.positions[rank%g.leaves]), Index: uint32(rank / g.leaves * 143 % leafEvents)}
+	return statuslog.EventRef{
+		Position: uint64(g.positions[rank%g.leaves]),
+		Index:    uint32(rank / g.leaves * 143 % leafEvents),
+	}
 }
 
 // rank is the inverse of place: 7 × 143 = 1 modulo leafEvents.
@@ -90,7 +93,10 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 		e := statuslog.Event{Kind: statuslog.KindCredential, Status: statuslog.StatusRevoked, Effective: now()}
 		e.Subject = statuslog.HandleSubject(g.good[i].handle[:])
 		g.revoked[g.good[i]] = true
-		b.Set(store.EventKey(sample.Code, uint8(e.Kind), e.Subject, g.Issuers[0].Code, g.leaves, uint32(len(events))), nil)
+		b.Set(
+			store.EventKey(sample.Code, uint8(e.Kind), e.Subject, g.Issuers[0].Code, g.leaves, uint32(len(events))),
+			nil,
+		)
 		events = append(events, e)
 	}
 	add(g.sign(0, events), b.Set)
@@ -101,7 +107,17 @@ func (g *syntheticLog) generate(ctx context.Context) error {
 func (g *syntheticLog) putKeys(from, to uint64, put func(key, value []byte)) {
 	for rank := from * leafEvents; rank < to*leafEvents; rank++ {
 		at := g.place(rank)
-		put(store.EventKey(sample.Code, uint8(statuslog.KindCredential), g.subject(rank), g.Issuers[at.Position%selfSigners].Code, at.Position, at.Index), nil)
+		put(
+			store.EventKey(
+				sample.Code,
+				uint8(statuslog.KindCredential),
+				g.subject(rank),
+				g.Issuers[at.Position%selfSigners].Code,
+				at.Position,
+				at.Index,
+			),
+			nil,
+		)
 	}
 }
 
@@ -110,7 +126,12 @@ func (g *syntheticLog) putKeys(from, to uint64, put func(key, value []byte)) {
 func (g *syntheticLog) batches() func(position uint64) *statuslog.SignedBatch {
 	events := make([]statuslog.Event, leafEvents)
 	for i := range events {
-		events[i] = statuslog.Event{Kind: statuslog.KindCredential, Subject: g.subject(uint64(i)), Status: statuslog.StatusRevoked, Effective: now()}
+		events[i] = statuslog.Event{
+			Kind:      statuslog.KindCredential,
+			Subject:   g.subject(uint64(i)),
+			Status:    statuslog.StatusRevoked,
+			Effective: now(),
+		}
 	}
 	var patterns [selfSigners]*statuslog.SignedBatch
 	for i := range patterns {

@@ -48,9 +48,10 @@ type VerifyFigures struct {
 	StatusEvents int     `json:"status_events,omitzero"`
 	MessageBytes int     `json:"message_bytes,omitzero"` // signed bytes of the first credential
 
-	Formats   map[string]FormatFigures `json:"formats,omitzero"`
-	Licences  map[Mix]FormatFigures    `json:"ofd_licences,omitzero"`
-	OFDMemory float64                  `json:"ofd_memory_over_unpacked,omitzero"` // bytes allocated for parsing, per uncompressed byte
+	Formats  map[string]FormatFigures `json:"formats,omitzero"`
+	Licences map[Mix]FormatFigures    `json:"ofd_licences,omitzero"`
+	// bytes allocated for parsing, per uncompressed byte
+	OFDMemory float64 `json:"ofd_memory_over_unpacked,omitzero"`
 }
 
 // VerifyRatios relate verdicts to raw verifications.
@@ -105,7 +106,12 @@ func (r *VerifyReport) measureCodes(ctx context.Context, s *fixture, h *server, 
 	signatures := s.signatures()
 	k := newKnownKeys(signatures)
 	revoked := s.judge(s.revoked.parse())
-	err := errors.Join(signatures[0].selfTest(), k.one[0].selfTest(), expectInvalid(revoked, verdict.CredentialRevoked), h.selfTest(s))
+	err := errors.Join(
+		signatures[0].selfTest(),
+		k.one[0].selfTest(),
+		expectInvalid(revoked, verdict.CredentialRevoked),
+		h.selfTest(s),
+	)
 	if err != nil {
 		return fmt.Errorf("testing the checks: %w", err)
 	}
@@ -175,6 +181,7 @@ func (r *VerifyReport) printCodes(w io.Writer) {
 	line("verdicts in process", f.InProcess, r.Ratios.InProcess, f.InProcessP50, f.InProcessP99)
 	line(fmt.Sprintf("verdicts over HTTP, %d clients", f.Clients), f.HTTP, r.Ratios.HTTP, f.HTTPP50, f.HTTPP99)
 	line(fmt.Sprintf("verdicts over HTTP, %d per request", httpBatch), f.HTTPBatch, r.Ratios.HTTPBatch, 0, 0)
-	fmt.Fprintf(w, "\n%d cores, including clients; %d credentials, %d issuers, %d status events.\n", f.Cores, f.Credentials, f.Issuers, f.StatusEvents)
+	fmt.Fprintf(w, "\n%d cores, including clients; %d credentials, %d issuers, %d status events.\n",
+		f.Cores, f.Credentials, f.Issuers, f.StatusEvents)
 	fmt.Fprintf(w, "%g s each, in %d alternating turns; medians; every result was checked.\n", f.Seconds, turnsEach)
 }

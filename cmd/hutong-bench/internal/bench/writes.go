@@ -123,7 +123,11 @@ func (w *writer) record(p *push) {
 
 // check compares a receipt with the push.
 func (p *push) check(r api.Receipt) error {
-	complete := r.Province == p.by.Province && r.Authority == p.by.Code && r.Number > 0 && r.Index > 0 && !r.Digest.IsZero()
+	complete := r.Province == p.by.Province &&
+		r.Authority == p.by.Code &&
+		r.Number > 0 &&
+		r.Index > 0 &&
+		!r.Digest.IsZero()
 	if !complete || (!p.by.Operated && (r.Number != p.number || r.Digest != p.digest)) {
 		return fmt.Errorf("%w: the receipt of batch %d of %s is %+v", errWrongResult, p.number, p.by.Code, r)
 	}
@@ -146,7 +150,12 @@ func retryable(err error) bool {
 
 // throughput writes total events to the leader and returns the acknowledged events per second. The senders run concurrently, each with
 // one request in flight. Signing is not timed.
-func (w *writer) throughput(ctx context.Context, c *localnet.Cluster, senders []*trusttest.Authority, total, size int) (float64, error) {
+func (w *writer) throughput(
+	ctx context.Context,
+	c *localnet.Cluster,
+	senders []*trusttest.Authority,
+	total, size int,
+) (float64, error) {
 	var took time.Duration
 	for left := total; left > 0; left -= bulkPiece {
 		all := w.plan(senders, min(left, bulkPiece), size)

@@ -32,17 +32,35 @@ const checkWithin = 2 * time.Minute
 func (h *history) checkReads(e finalLog) (wrong []error) {
 	for _, r := range h.reads {
 		if r.size > e.size() {
-			wrong = append(wrong, fmt.Errorf("node %d showed %d batches, in the end there are %d", r.node+1, r.size, e.size()))
+			wrong = append(
+				wrong,
+				fmt.Errorf("node %d showed %d batches, in the end there are %d", r.node+1, r.size, e.size()),
+			)
 			continue
 		}
 		if root := e.roots[r.size]; root != r.root {
-			wrong = append(wrong, fmt.Errorf("node %d: root %s of %d batches, those of the log have %s", r.node+1, r.root, r.size, root))
+			wrong = append(
+				wrong,
+				fmt.Errorf("node %d: root %s of %d batches, those of the log have %s", r.node+1, r.root, r.size, root),
+			)
 		}
 		final, found := e.positions[r.handle]
 		want := found && final.position < r.size
 		if r.present != want || (want && (r.position != final.position || r.times != 1)) {
-			wrong = append(wrong, fmt.Errorf("node %d with %d batches: event %s present %v, position %d, %d times; in the end present %v, position %d",
-				r.node+1, r.size, r.handle, r.present, r.position, r.times, found, final.position))
+			wrong = append(
+				wrong,
+				fmt.Errorf(
+					"node %d with %d batches: event %s present %v, position %d, %d times; in the end present %v, position %d",
+					r.node+1,
+					r.size,
+					r.handle,
+					r.present,
+					r.position,
+					r.times,
+					found,
+					final.position,
+				),
+			)
 		}
 	}
 	return wrong
@@ -90,16 +108,29 @@ func (h *history) checkFreshness() (wrong []error) {
 		p := process{r.node, r.boot}
 		call := int64(r.call)
 		if want := byIndex.before(int64(r.applied) + 1); r.size < want {
-			wrong = append(wrong, fmt.Errorf("node %d has applied %d and shows %d batches, want %d", r.node+1, r.applied, r.size, want))
+			wrong = append(
+				wrong,
+				fmt.Errorf("node %d has applied %d and shows %d batches, want %d", r.node+1, r.applied, r.size, want),
+			)
 		}
 		if want := shown[p].before(call); r.size < want {
-			wrong = append(wrong, fmt.Errorf("node %d showed %d batches, then %d without a restart", r.node+1, want, r.size))
+			wrong = append(
+				wrong,
+				fmt.Errorf("node %d showed %d batches, then %d without a restart", r.node+1, want, r.size),
+			)
 		}
 		if want := acknowledged[p].before(call); r.size < want {
-			wrong = append(wrong, fmt.Errorf("node %d acknowledged position %d, then showed %d batches", r.node+1, want-1, r.size))
+			wrong = append(
+				wrong,
+				fmt.Errorf("node %d acknowledged position %d, then showed %d batches", r.node+1, want-1, r.size),
+			)
 		}
 		if want := known.before(call); r.linear && r.size < want {
-			wrong = append(wrong, fmt.Errorf("node %d showed %d batches to a linearizable read at %s; %d were already known", r.node+1, r.size, r.call, want))
+			wrong = append(
+				wrong,
+				fmt.Errorf("node %d showed %d batches to a linearizable read at %s; %d were already known",
+					r.node+1, r.size, r.call, want),
+			)
 		}
 	}
 	return wrong

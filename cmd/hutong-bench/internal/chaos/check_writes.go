@@ -66,27 +66,43 @@ func (h *history) checkFinalLog(e finalLog) (wrong []error) {
 		writes := map[handle]bool{}
 		for _, one := range b.handles {
 			if was, twice := seen[one]; twice && one != (handle{}) {
-				wrong = append(wrong, fmt.Errorf("event %x counted twice: at positions %d and %d", one[:4], was, position))
+				wrong = append(
+					wrong,
+					fmt.Errorf("event %x counted twice: at positions %d and %d", one[:4], was, position),
+				)
 			}
 			seen[one] = position
 			w, sent := possible[one]
 			if !sent {
-				wrong = append(wrong, fmt.Errorf("position %d contains event %x, which no client sent", position, one[:4]))
+				wrong = append(
+					wrong,
+					fmt.Errorf("position %d contains event %x, which no client sent", position, one[:4]),
+				)
 				continue
 			}
 			writes[w.handle] = true
 			if b.authority != w.authority || b.operator != w.operated() || (!w.operated() && b.number != w.number) {
-				wrong = append(wrong, fmt.Errorf("position %d contains number %d of %s, operator %v; write %x in it has number %d of %s",
-					position, b.number, b.authority, b.operator, w.handle[:4], w.number, w.authority))
+				wrong = append(
+					wrong,
+					fmt.Errorf("position %d contains number %d of %s, operator %v; write %x in it has number %d of %s",
+						position, b.number, b.authority, b.operator, w.handle[:4], w.number, w.authority),
+				)
 			}
 			for _, other := range w.handles() {
 				if !slices.Contains(b.handles, other) {
-					wrong = append(wrong, fmt.Errorf("position %d contains event %x and not event %x of the same write", position, one[:4], other[:4]))
+					wrong = append(
+						wrong,
+						fmt.Errorf("position %d contains event %x and not event %x of the same write",
+							position, one[:4], other[:4]),
+					)
 				}
 			}
 		}
 		if !b.operator && len(writes) > 1 {
-			wrong = append(wrong, fmt.Errorf("position %d contains %d writes in a batch that an authority signed", position, len(writes)))
+			wrong = append(
+				wrong,
+				fmt.Errorf("position %d contains %d writes in a batch that an authority signed", position, len(writes)),
+			)
 		}
 	}
 	return wrong
@@ -100,13 +116,27 @@ func (e *finalLog) checkWrite(w *write, possible map[handle]write) (wrong []erro
 		_, may := possible[one]
 		switch {
 		case w.outcome == done && !found:
-			wrong = append(wrong, fmt.Errorf("event %x was acknowledged at position %d and is lost", one[:4], w.receipt.position))
+			wrong = append(
+				wrong,
+				fmt.Errorf("event %x was acknowledged at position %d and is lost", one[:4], w.receipt.position),
+			)
 		case w.outcome == done && final.position != w.receipt.position:
-			wrong = append(wrong, fmt.Errorf("event %x was acknowledged at position %d but is at %d", one[:4], w.receipt.position, final.position))
+			wrong = append(
+				wrong,
+				fmt.Errorf("event %x was acknowledged at position %d but is at %d",
+					one[:4], w.receipt.position, final.position),
+			)
 		case w.outcome == done && final != w.receipt:
-			wrong = append(wrong, fmt.Errorf("event %x is in batch %+v, its receipt says %+v", one[:4], final, w.receipt))
+			wrong = append(
+				wrong,
+				fmt.Errorf("event %x is in batch %+v, its receipt says %+v", one[:4], final, w.receipt),
+			)
 		case !may && found:
-			wrong = append(wrong, fmt.Errorf("event %x is at position %d although the outcome was %s (%s)", one[:4], final.position, w.outcome, w.why))
+			wrong = append(
+				wrong,
+				fmt.Errorf("event %x is at position %d although the outcome was %s (%s)",
+					one[:4], final.position, w.outcome, w.why),
+			)
 		}
 	}
 	return wrong

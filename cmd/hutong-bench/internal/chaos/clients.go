@@ -105,9 +105,13 @@ func (c *caller) writeSigned(ctx context.Context) {
 
 func (c *caller) push(ctx context.Context, b signedBatch) write {
 	a := c.cluster.signer
-	return c.call(ctx, write{authority: a.Code, handle: b.handle, number: b.number}, func(ctx context.Context, to *client.Client) (api.Receipt, error) {
-		return to.PushBatch(ctx, a.Token, b.signed)
-	})
+	return c.call(
+		ctx,
+		write{authority: a.Code, handle: b.handle, number: b.number},
+		func(ctx context.Context, to *client.Client) (api.Receipt, error) {
+			return to.PushBatch(ctx, a.Token, b.signed)
+		},
+	)
 }
 
 // writeOperated sends one to three events for the cluster to sign. It never retries, because a retry would create another batch.
@@ -131,7 +135,11 @@ func (c *caller) writeOperated(ctx context.Context) {
 }
 
 // call sends a write to a random node and records it.
-func (c *caller) call(ctx context.Context, w write, post func(context.Context, *client.Client) (api.Receipt, error)) write {
+func (c *caller) call(
+	ctx context.Context,
+	w write,
+	post func(context.Context, *client.Client) (api.Receipt, error),
+) write {
 	ctx, cancel := context.WithTimeout(ctx, callWithin)
 	defer cancel()
 	n := c.anyNode()
@@ -147,7 +155,13 @@ func (c *caller) call(ctx context.Context, w write, post func(context.Context, *
 		c.history.noteError(err)
 	} else {
 		w.outcome = done
-		w.receipt = receipt{number: r.Number, position: r.Position, recorded: r.Recorded, index: r.Index, digest: r.Digest}
+		w.receipt = receipt{
+			number:   r.Number,
+			position: r.Position,
+			recorded: r.Recorded,
+			index:    r.Index,
+			digest:   r.Digest,
+		}
 		if w.boot == n.boot() {
 			n.shown.raise(r.Position + 1)
 		}
@@ -161,7 +175,8 @@ func (c *caller) call(ctx context.Context, w write, post func(context.Context, *
 func outcomeOf(err error) (o outcome, expected uint64) {
 	if p, ok := errors.AsType[*client.ProblemError](err); ok {
 		switch p.Code {
-		case "no-leader", "busy", "not-ready", "too-many-requests", "from-future": // from-future: the node's clock was set back
+		case "no-leader", "busy", "not-ready", "too-many-requests", "from-future":
+			// from-future: the node's clock was set back
 			return nothing, 0
 		case "wrong-number":
 			return wrongNumber, p.Expected

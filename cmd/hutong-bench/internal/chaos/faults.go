@@ -194,7 +194,11 @@ func (t *injector) restart(ctx context.Context, n *node) error {
 		t.faultStats.mu.Lock()
 		defer t.faultStats.mu.Unlock()
 		if p.Log.Size < shown {
-			t.faultStats.stale = append(t.faultStats.stale, fmt.Errorf("node %s, start %d, was ready with %d batches; it had shown %d", n.Name, boot, p.Log.Size, shown))
+			t.faultStats.stale = append(
+				t.faultStats.stale,
+				fmt.Errorf("node %s, start %d, was ready with %d batches; it had shown %d",
+					n.Name, boot, p.Log.Size, shown),
+			)
 		}
 		t.faultStats.report.Recovered = max(t.faultStats.report.Recovered, took)
 	})

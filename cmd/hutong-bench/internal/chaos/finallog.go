@@ -38,7 +38,12 @@ func (e *finalLog) locate() {
 	for position, b := range e.batches {
 		for _, one := range b.handles {
 			if _, twice := e.positions[one]; !twice {
-				e.positions[one] = receipt{number: b.number, position: uint64(position), recorded: b.recorded, digest: b.digest}
+				e.positions[one] = receipt{
+					number:   b.number,
+					position: uint64(position),
+					recorded: b.recorded,
+					digest:   b.digest,
+				}
 			}
 		}
 	}
@@ -62,7 +67,11 @@ func (c *cluster) readFinalLog(h *history, a agreement) (finalLog, error) {
 	var wrong []error
 	for i, leaves := range logs {
 		if uint64(len(leaves)) < a.log.Size {
-			wrong = append(wrong, fmt.Errorf("node %d has %d batches on disk, but all nodes had agreed on %d", i+1, len(leaves), a.log.Size))
+			wrong = append(
+				wrong,
+				fmt.Errorf("node %d has %d batches on disk, but all nodes had agreed on %d",
+					i+1, len(leaves), a.log.Size),
+			)
 		}
 		for position, leaf := range leaves {
 			if !bytes.Equal(leaf, longest[position]) {
@@ -76,7 +85,8 @@ func (c *cluster) readFinalLog(h *history, a agreement) (finalLog, error) {
 	}
 	e, err := parseFinalLog(longest, h)
 	if err == nil && e.roots[a.log.Size] != a.log.Root {
-		err = fmt.Errorf("%w: the root of %d batches is %s, but all nodes had reported %s", ErrWrong, a.log.Size, e.roots[a.log.Size], a.log.Root)
+		err = fmt.Errorf("%w: the root of %d batches is %s, but all nodes had reported %s",
+			ErrWrong, a.log.Size, e.roots[a.log.Size], a.log.Root)
 	}
 	return e, err
 }
@@ -96,7 +106,13 @@ func parseFinalLog(leaves [][]byte, h *history) (e finalLog, err error) {
 		if err != nil {
 			return e, err
 		}
-		b := batch{authority: signed.Authority, number: signed.Number, operator: signed.Operator, recorded: leaf.Recorded, digest: signed.Digest}
+		b := batch{
+			authority: signed.Authority,
+			number:    signed.Number,
+			operator:  signed.Operator,
+			recorded:  leaf.Recorded,
+			digest:    signed.Digest,
+		}
 		for _, event := range signed.Events {
 			b.handles = append(b.handles, known[event.Subject])
 		}

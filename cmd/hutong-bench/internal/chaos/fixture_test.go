@@ -25,7 +25,11 @@ import (
 var (
 	long = flag.Duration("chaos.long", 0, "run for this long, one seed after the other (with -timeout 0)")
 	seed = flag.Uint64("chaos.seed", 1, "the first seed")
-	cuts = flag.Bool("chaos.cuts", os.Getenv("CI") != "", "fail where the network cannot be cut or a disk not be filled or slowed, instead of skipping those faults")
+	cuts = flag.Bool(
+		"chaos.cuts",
+		os.Getenv("CI") != "",
+		"fail where the network cannot be cut or a disk not be filled or slowed, instead of skipping those faults",
+	)
 )
 
 const (
@@ -50,7 +54,11 @@ func runNode(file string) int {
 	if err == nil {
 		var n *hutong.Node
 		clock := func() time.Time { return time.Now().Add(ClockOf(file)) }
-		n, err = hutong.OpenIn(hutong.Environment{Clock: clock}, cfg, slog.New(slog.NewJSONHandler(os.Stderr, nil)).With("node", cfg.Node))
+		n, err = hutong.OpenIn(
+			hutong.Environment{Clock: clock},
+			cfg,
+			slog.New(slog.NewJSONHandler(os.Stderr, nil)).With("node", cfg.Node),
+		)
 		if err == nil {
 			err = n.Run(ctx)
 		}

@@ -129,7 +129,8 @@ func (h *history) finishRead(ctx context.Context, n *node, r *read, freshness cl
 // noteError records err if it is a response that no fault justifies.
 func (h *history) noteError(err error) {
 	p, ok := errors.AsType[*client.ProblemError](err)
-	if errors.Is(err, client.ErrResponse) || (ok && p.Status != 503 && p.Code != "wrong-number" && p.Code != "from-future") {
+	if errors.Is(err, client.ErrResponse) ||
+		(ok && p.Status != 503 && p.Code != "wrong-number" && p.Code != "from-future") {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.unexpected[err.Error()]++

@@ -217,7 +217,11 @@ func (l *liar) dial(address, name string) (*tls.Conn, error) {
 		return nil, err
 	}
 	conn.SetDeadline(time.Now().Add(dialWithin))
-	return tls.Client(conn, &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*l.certificates[name]}, InsecureSkipVerify: true}), nil
+	return tls.Client(conn, &tls.Config{
+		MinVersion:         tls.VersionTLS13,
+		Certificates:       []tls.Certificate{*l.certificates[name]},
+		InsecureSkipVerify: true,
+	}), nil
 }
 
 // relayHandshake relays the four messages of a handshake and returns the node's real result. While lying, it falsifies the result of a

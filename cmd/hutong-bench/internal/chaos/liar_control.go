@@ -62,7 +62,10 @@ func (l *liar) controlLies(n *node, attempts []attempt) (err error) {
 	}
 	for _, a := range attempts {
 		if !a.seen {
-			err = errors.Join(err, fmt.Errorf("node %s rejected %s for an unexpected reason: %w", n.Name, a.what, a.got))
+			err = errors.Join(
+				err,
+				fmt.Errorf("node %s rejected %s for an unexpected reason: %w", n.Name, a.what, a.got),
+			)
 		}
 	}
 	return err

@@ -116,7 +116,8 @@ func (l *liar) falseHandshakes(n *node, honest hello) (attempts []attempt) {
 	}{
 		{"another data directory", func(g *hello) { g.Incarnation = state.Incarnation(newHandle()) }, rejection(wiped)},
 		{"another cluster", func(g *hello) { g.Cluster[0]++ }, rejection(stranger)},
-		{"another node", func(g *hello) { g.ID = n.Config.Node }, io.EOF}, // contradicts the certificate, and gets no reply
+		// contradicts the certificate, and gets no reply
+		{"another node", func(g *hello) { g.ID = n.Config.Node }, io.EOF},
 		{"another address", func(g *hello) { g.Address = "192.0.2.1:7000" }, rejection(elsewhere)},
 	} {
 		g := honest
@@ -140,10 +141,20 @@ func (l *liar) falseRequests(n *node, honest hello) (attempts []attempt) {
 		body   []any
 		want   trust.RefusalCode
 	}{
-		{"events with another authority's token", askEvents, []any{l.operated.Code, "", []statuslog.Event{revocation(newHandle())}, 0}, trust.BadToken},
+		{
+			"events with another authority's token",
+			askEvents,
+			[]any{l.operated.Code, "", []statuslog.Event{revocation(newHandle())}, 0},
+			trust.BadToken,
+		},
 		{"a forged batch", askBatch, []any{forged}, trust.BadSignature},
 		{"the removal of a node", askRemove, []any{n.Config.Node, true}, trust.BadToken},
-		{"another data directory of a node", askRegister, []any{n.Config.Node, state.Incarnation(newHandle())}, trust.Contradiction},
+		{
+			"another data directory of a node",
+			askRegister,
+			[]any{n.Config.Node, state.Incarnation(newHandle())},
+			trust.Contradiction,
+		},
 	} {
 		err := l.forward(n, honest, q.number, q.body)
 		refusal, refused := trust.AsRefusal(err)
@@ -201,7 +212,11 @@ func (l *liar) call(n *node, g hello, path string, request any) ([]byte, error) 
 
 // forward sends a request with the signing authority's access token. It returns nil if n accepted it.
 func (l *liar) forward(n *node, g hello, number uint8, body []any) error {
-	raw, err := l.call(n, g, "/forward", envelope{Number: number, Body: trusttest.Must(cbor.Marshal(body)), Access: l.signer.Token})
+	raw, err := l.call(n, g, "/forward", envelope{
+		Number: number,
+		Body:   trusttest.Must(cbor.Marshal(body)),
+		Access: l.signer.Token,
+	})
 	if err != nil {
 		return err
 	}
@@ -237,7 +252,14 @@ func (l *liar) hello() (g hello, err error) {
 	if err := json.Unmarshal(raw, &id); err != nil {
 		return g, err
 	}
-	g = hello{Version: protocolVersion, Purpose: forCall, Cluster: id.Cluster, ID: l.node.Config.Node, Address: l.node.member().Address, Admitted: true}
+	g = hello{
+		Version:  protocolVersion,
+		Purpose:  forCall,
+		Cluster:  id.Cluster,
+		ID:       l.node.Config.Node,
+		Address:  l.node.member().Address,
+		Admitted: true,
+	}
 	_, err = hex.Decode(g.Incarnation[:], []byte(id.Incarnation))
 	return g, err
 }

@@ -21,7 +21,15 @@ type log struct {
 }
 
 func (l *log) append(authority string, h handle) *log {
-	next := &log{before: l, size: l.size + 1, handle: h, authority: authority, number: l.counts[authority] + 1, counts: maps.Clone(l.counts), sum: l.sum}
+	next := &log{
+		before:    l,
+		size:      l.size + 1,
+		handle:    h,
+		authority: authority,
+		number:    l.counts[authority] + 1,
+		counts:    maps.Clone(l.counts),
+		sum:       l.sum,
+	}
 	next.counts[authority] = next.number
 	for _, b := range h {
 		next.sum = (next.sum ^ uint64(b)) * 1099511628211 // FNV prime
@@ -64,7 +72,8 @@ func model() porcupine.Model {
 		},
 		DescribeOperation: func(_, output any) string {
 			w := output.(write)
-			return fmt.Sprintf("%x number %d of %s: %s, position %d", w.handle[:4], w.number, w.authority, w.outcome, w.receipt.position)
+			return fmt.Sprintf("%x number %d of %s: %s, position %d",
+				w.handle[:4], w.number, w.authority, w.outcome, w.receipt.position)
 		},
 	}
 }
@@ -119,7 +128,10 @@ func linearizable(writes []write, positions map[handle]receipt, within time.Dura
 	all := operations(writes, positions)
 	for _, o := range all {
 		if o.Call > o.Return {
-			return fmt.Errorf("the writes are not linearizable: a write at position %d was called after another one in its batch returned", o.Output.(write).receipt.position)
+			return fmt.Errorf(
+				"the writes are not linearizable: a write at position %d was called after another one in its batch returned",
+				o.Output.(write).receipt.position,
+			)
 		}
 	}
 	switch porcupine.CheckOperationsTimeout(model(), all, within) {

@@ -53,7 +53,11 @@ func TestRecords(t *testing.T) {
 		t.Run(store, func(t *testing.T) {
 			t.Parallel()
 			var database *servers.Database
-			plan := nodetest.ClusterPlan{Province: code, Nodes: nodes, Authorities: []trusttest.Grant{{ID: "issuer-1", Types: []string{"11100000000013127D001"}}}}
+			plan := nodetest.ClusterPlan{
+				Province:    code,
+				Nodes:       nodes,
+				Authorities: []trusttest.Grant{{ID: "issuer-1", Types: []string{"11100000000013127D001"}}},
+			}
 			address := ""
 			if store == "postgres" {
 				database = servers.ForTest(t, servers.StartPostgreSQL)
@@ -61,13 +65,18 @@ func TestRecords(t *testing.T) {
 				if err := os.WriteFile(passfile, []byte("*:*:*:*:"+servers.DatabasePassword), 0o600); err != nil {
 					t.Fatal(err)
 				}
-				address = strings.Replace(database.Address, ":"+servers.DatabasePassword, "", 1) + "?passfile=" + passfile
+				address = strings.Replace(database.Address, ":"+servers.DatabasePassword, "", 1) + "?passfile=" +
+					passfile
 			}
 			plan.Configure = func(c *config.Config) {
 				c.Cluster.ID = strings.Repeat("ab", 32)
 				c.Records.Postgres = address
 			}
-			f, err := nodetest.New(nodetest.Plan{Dir: t.TempDir(), Binary: tier.Program(t), Clusters: []nodetest.ClusterPlan{plan}})
+			f, err := nodetest.New(nodetest.Plan{
+				Dir:      t.TempDir(),
+				Binary:   tier.Program(t),
+				Clusters: []nodetest.ClusterPlan{plan},
+			})
 			r := &recordsTrial{Federation: f, t: t, database: database}
 			r.must(err)
 			defer f.Close()
@@ -143,7 +152,11 @@ func (r *recordsTrial) verify(n *localnet.Node, risky bool) {
 		claims := issuer.Claims()
 		v, err := n.Client.Verify(r.t.Context(), verdict.Request{Credential: issuer.Encode(claims)})
 		r.must(err)
-		r.checks = append(r.checks, check{hex.EncodeToString(claims.Handle[:]), v.EvaluatedAt, risky || r.database == nil})
+		r.checks = append(r.checks, check{
+			hex.EncodeToString(claims.Handle[:]),
+			v.EvaluatedAt,
+			risky || r.database == nil,
+		})
 	}
 }
 
@@ -154,7 +167,14 @@ func (r *recordsTrial) replace(i int) {
 	ports, err := freeports.Take(3)
 	r.must(err)
 	dir := r.t.TempDir()
-	n := &localnet.Node{Name: old.Name + "b", ConfigFile: filepath.Join(dir, config.File), Config: old.Config, Settings: old.Settings, Binary: old.Binary, Env: old.Env}
+	n := &localnet.Node{
+		Name:       old.Name + "b",
+		ConfigFile: filepath.Join(dir, config.File),
+		Config:     old.Config,
+		Settings:   old.Settings,
+		Binary:     old.Binary,
+		Env:        old.Env,
+	}
 	c := &n.Config
 	self := config.Member{ID: old.Config.Node + "b", Address: fmt.Sprint("127.0.0.1:", ports[0]), Joined: true}
 	c.Node = self.ID
@@ -184,7 +204,10 @@ func (r *recordsTrial) replace(i int) {
 	defer old.Kill()
 	change := func(what string, n *localnet.Node) {
 		r.retry(what, func(context.Context) error {
-			return other.Client.ChangeMember(r.t.Context(), r.operator, what, api.MemberChange{ID: n.Config.Node, LoseRecords: r.database == nil})
+			return other.Client.ChangeMember(r.t.Context(), r.operator, what, api.MemberChange{
+				ID:          n.Config.Node,
+				LoseRecords: r.database == nil,
+			})
 		})
 	}
 	change("promote", n)
@@ -198,7 +221,11 @@ func (r *recordsTrial) compare(gapsAllowed bool) {
 	for i, c := range r.checks {
 		var uses api.Uses
 		r.retry("the record "+c.handle, func(ctx context.Context) (err error) {
-			uses, err = r.Nodes()[i%nodes].Client.Uses(ctx, r.Provinces[code].Authorities[0].Token, api.UsesRequest{Handle: c.handle})
+			uses, err = r.Nodes()[i%nodes].Client.Uses(
+				ctx,
+				r.Provinces[code].Authorities[0].Token,
+				api.UsesRequest{Handle: c.handle},
+			)
 			if err == nil && (len(uses.Missing) > 0 || (len(uses.Uses) == 0 && !c.risky)) {
 				err = fmt.Errorf("the answer is %+v", uses)
 			}

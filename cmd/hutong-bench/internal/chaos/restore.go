@@ -37,7 +37,9 @@ func (t *injector) save(ctx context.Context, after time.Duration) {
 		if err != nil {
 			continue
 		}
-		label, _, err := backup.Save(store.Disk, file, func(w io.Writer) (int64, error) { return n.Client.Snapshot(ctx, t.operator, w) })
+		label, _, err := backup.Save(store.Disk, file, func(w io.Writer) (int64, error) {
+			return n.Client.Snapshot(ctx, t.operator, w)
+		})
 		if err == nil {
 			t.saved = savedBackup{file: file, least: p.Log.Size, index: label.Index}
 		}

@@ -51,8 +51,10 @@ const (
 	calm       = time.Second // of load before the first fault and after the last
 	warmWithin = 20 * time.Second
 	healWithin = 30 * time.Second
-	least      = 20 // acknowledged writes required before the first fault, and again after it
-	maxStretch = 4  // faults last up to this multiple of Options.For while too few writes are acknowledged, or a backup is still wanted
+	// acknowledged writes required before the first fault, and again after it
+	least = 20
+	// faults last up to this multiple of Options.For while too few writes are acknowledged, or a backup is still wanted
+	maxStretch = 4
 )
 
 // A Report summarizes a run.
@@ -88,8 +90,21 @@ func (r Report) networkFaults() (n int) {
 
 // String formats the report as one line.
 func (r Report) String() string {
-	return fmt.Sprintf("seed %d: %v writes (%d sharing a batch), %d reads (%d linearizable, %d unanswered), %d faults %v (%d on the leader), log of %d, healed in %s, slowest restart %s",
-		r.Seed, r.Writes, r.Shared, r.Reads, r.Linear, r.Missed, r.Total(), r.Faults, r.OnLeader, r.Log, r.Healed.Round(time.Millisecond), r.Recovered.Round(time.Millisecond))
+	return fmt.Sprintf(
+		"seed %d: %v writes (%d sharing a batch), %d reads (%d linearizable, %d unanswered), %d faults %v (%d on the leader), log of %d, healed in %s, slowest restart %s",
+		r.Seed,
+		r.Writes,
+		r.Shared,
+		r.Reads,
+		r.Linear,
+		r.Missed,
+		r.Total(),
+		r.Faults,
+		r.OnLeader,
+		r.Log,
+		r.Healed.Round(time.Millisecond),
+		r.Recovered.Round(time.Millisecond),
+	)
 }
 
 // Run performs one run. If the error wraps ErrWrong or ErrVoid, the report covers the run up to that point. All nodes have exited when
@@ -153,7 +168,8 @@ func (c *cluster) play(ctx context.Context, o Options, h *history, report *Repor
 	}
 	report.Log = e.size()
 	if wrong := append(h.check(e), t.stale...); len(wrong) > 0 {
-		return e, fmt.Errorf("%w: %d violations, starting with: %w", ErrWrong, len(wrong), errors.Join(wrong[:min(len(wrong), 10)]...))
+		return e, fmt.Errorf("%w: %d violations, starting with: %w",
+			ErrWrong, len(wrong), errors.Join(wrong[:min(len(wrong), 10)]...))
 	}
 	return e, checkLoad(t.acknowledged(h))
 }
@@ -168,7 +184,8 @@ func (t *faultStats) acknowledged(h *history) (before, after int) {
 // checkLoad returns ErrVoid if too few writes were acknowledged before or after the first fault.
 func checkLoad(before, after int) error {
 	if before < least || after < least {
-		return fmt.Errorf("%w: %d writes were acknowledged before the first fault and %d after it, want %d each", ErrVoid, before, after, least)
+		return fmt.Errorf("%w: %d writes were acknowledged before the first fault and %d after it, want %d each",
+			ErrVoid, before, after, least)
 	}
 	return nil
 }

@@ -23,8 +23,11 @@ func (t *injector) slowDisk(ctx context.Context) error {
 	}
 	delay := raftHeartbeat/10 + time.Duration(t.rng.Int64N(int64(2*raftHeartbeat)))
 	var trace bytes.Buffer
-	strace := exec.Command("strace", "-f", "-qq", "-p", strconv.Itoa(n.Process().Pid), "-e", "signal=none", "-e", "trace=fsync,fdatasync",
-		"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()))
+	strace := exec.Command(
+		"strace", "-f", "-qq", "-p", strconv.Itoa(n.Process().Pid), "-e", "signal=none",
+		"-e", "trace=fsync,fdatasync",
+		"-e", fmt.Sprint("inject=fsync,fdatasync:delay_enter=", delay.Microseconds()),
+	)
 	// At its start strace forks a child that probes the kernel. An early signal must end that too, or Wait never sees the end of the trace.
 	strace.Stderr = &trace
 	strace.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

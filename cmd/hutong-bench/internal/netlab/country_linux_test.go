@@ -67,7 +67,8 @@ func newCountry(t *testing.T) *country {
 		for _, host := range p.hosts {
 			ips = append(ips, IP(host))
 		}
-		c.run("province init --dir %[1]s %[1]s --plain-http --allow 10.77.0.0/24 --host %s", p.code, strings.Join(ips, ","))
+		c.run("province init --dir %[1]s %[1]s --plain-http --allow 10.77.0.0/24 --host %s",
+			p.code, strings.Join(ips, ","))
 		c.run("national admit --dir national %s/request.json", p.code)
 	}
 	c.run("national sign --dir national --key national/keys/national-1.pem --yes")
@@ -94,10 +95,18 @@ func (c *country) startProvince(code string, hosts []int) (nodes []*machine) {
 	for i, host := range hosts {
 		file := c.install(code, i+1)
 		url := fmt.Sprintf("http://%s:8100", IP(host))
-		nodes = append(nodes, &machine{Node: c.startNode(host, file), host: host, url: url, only: c.client(url, client.Config{})})
+		nodes = append(nodes, &machine{
+			Node: c.startNode(host, file),
+			host: host,
+			url:  url,
+			only: c.client(url, client.Config{}),
+		})
 	}
 	c.eventually("a leader of "+code, func(context.Context) error {
-		_, err := c.try(clientHost, "national", "sign", "--dir", "national", "national/national.json", "--node", nodes[0].url)
+		_, err := c.try(
+			clientHost, "national", "sign", "--dir", "national", "national/national.json",
+			"--node", nodes[0].url,
+		)
 		return err
 	})
 	c.run("province publish --yes --dir %s --node %s", code, addresses(nodes))
@@ -117,7 +126,10 @@ func (c *country) startMirrors() {
 		name := filepath.Join(c.dir, fmt.Sprint("mirror-", i))
 		host := clientHost + 1 + i
 		m := &machine{host: host, url: "http://" + IP(host) + ":8201", region: fmt.Sprint(310101 + i)}
-		args := []string{"node", "run", "--national", pin, "--dir", name, "--listen", IP(host) + ":8201", "--region", m.region}
+		args := []string{
+			"node", "run", "--national", pin, "--dir", name, "--listen", IP(host) + ":8201",
+			"--region", m.region,
+		}
 		switch {
 		case i == mirrors-1:
 			args = append(args, "--upstream", inside)
@@ -146,7 +158,15 @@ func (c *country) startMirrors() {
 func (c *country) startGate(from, to string) {
 	c.must(os.Mkdir(from, 0o755))
 	c.must(os.Mkdir(to, 0o755))
-	gate := filestest.NewGate(filestest.GateConfig{From: from, To: to, Seed: 1, Lose: 0.15, Repeat: 0.15, Delay: 0.2, Truncate: 0.15})
+	gate := filestest.NewGate(filestest.GateConfig{
+		From:     from,
+		To:       to,
+		Seed:     1,
+		Lose:     0.15,
+		Repeat:   0.15,
+		Delay:    0.2,
+		Truncate: 0.15,
+	})
 	ctx, stop := context.WithCancel(c.t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- gate.Run(ctx, 100*time.Millisecond) }()

@@ -63,7 +63,10 @@ func (s *site) event() {
 	if s.events%2 == 1 {
 		verb = "reinstate"
 	}
-	s.hutong("issuer", verb, "--dir", s.path("issuer"), "--node", s.url, s.path("code.txt"), "--token-file", s.path("token"))
+	s.hutong(
+		"issuer", verb, "--dir", s.path("issuer"), "--node", s.url, s.path("code.txt"),
+		"--token-file", s.path("token"),
+	)
 	s.events++
 }
 
@@ -77,7 +80,8 @@ func (s *site) summary() (string, error) {
 	}
 	text := fmt.Sprintf("national %d %s", state.National.Sequence, state.National.Digest.Short())
 	for _, p := range state.Provinces {
-		text += fmt.Sprintf("; %s list %d %s log %d %s", p.Province, p.List, p.ListDigest.Short(), p.Log.Size, p.Log.Root.Short())
+		text += fmt.Sprintf("; %s list %d %s log %d %s",
+			p.Province, p.List, p.ListDigest.Short(), p.Log.Size, p.Log.Root.Short())
 	}
 	return text, nil
 }
@@ -166,7 +170,9 @@ func TestFederationOnBadNetworks(t *testing.T) {
 	f.lab.SetBoth(1, 2, Link{Cut: true})
 	a.event()
 	b.event()
-	f.within("A and B, cut from each other, have each other's events", func() bool { return f.has(a, b) && f.has(b, a) })
+	f.within("A and B, cut from each other, have each other's events", func() bool {
+		return f.has(a, b) && f.has(b, a)
+	})
 	f.lab.SetBoth(1, 2, Link{})
 	f.converge("after the cut between A and B")
 
@@ -207,7 +213,10 @@ func build(t *testing.T) *federation {
 	one := f.sites[0]
 	one.hutong("national", "init", "--dir", "national", "netlab")
 	for _, s := range f.sites {
-		s.hutong("province", "init", "--dir", string(s.code), string(s.code), "--plain-http", "--allow", "10.77.0.0/24", "--host", fmt.Sprintf("10.77.0.%d", s.number))
+		s.hutong(
+			"province", "init", "--dir", string(s.code), string(s.code), "--plain-http",
+			"--allow", "10.77.0.0/24", "--host", fmt.Sprintf("10.77.0.%d", s.number),
+		)
 		s.hutong("national", "admit", "--dir", "national", string(s.code)+"/request.json")
 	}
 	for _, key := range []string{"1", "2"} {
@@ -239,8 +248,14 @@ func (s *site) establish() {
 		s.t.Fatal(err)
 	}
 	dir := string(s.code)
-	s.hutong("issuer", "init", "--dir", s.path("issuer"), "--authority", string(uscc), "--name", "机构", "--province", dir, "--id", "police")
-	s.hutong("province", "anchor", "import", "--interval", "0", "--dir", dir, s.path("issuer")+"/issuer.json", "--type", licence)
+	s.hutong(
+		"issuer", "init", "--dir", s.path("issuer"), "--authority", string(uscc), "--name", "机构",
+		"--province", dir, "--id", "police",
+	)
+	s.hutong(
+		"province", "anchor", "import", "--interval", "0", "--dir", dir, s.path("issuer")+"/issuer.json",
+		"--type", licence,
+	)
 	token := s.hutong("province", "access", "add", "police", "--dir", dir, "--authority", string(uscc), "--out", "-")
 	s.hutong("province", "publish", "--yes", "--dir", dir, "--node", s.url)
 	for file, text := range map[string]string{

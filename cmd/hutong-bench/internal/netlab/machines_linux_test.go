@@ -53,7 +53,10 @@ func (h *machines) until(done func(error) bool, machine int, args ...string) str
 func (h *machines) found() {
 	h.t.Helper()
 	h.on(1, "national", "init", "--dir", "national", "netlab")
-	h.on(1, "province", "init", "--dir", "sh", "310000", "--plain-http", "--host", strings.Join([]string{IP(1), IP(2), IP(3)}, ","))
+	h.on(
+		1, "province", "init", "--dir", "sh", "310000", "--plain-http",
+		"--host", strings.Join([]string{IP(1), IP(2), IP(3)}, ","),
+	)
 	h.on(1, "national", "admit", "--dir", "national", "sh/request.json")
 	for _, key := range []string{"1", "2"} {
 		h.on(1, "national", "sign", "--dir", "national", "--key", "national/keys/national-"+key+".pem", "--yes")
@@ -157,7 +160,10 @@ func TestRestoreWithOtherNodes(t *testing.T) {
 		t.Errorf("restoring a node that the backup does not know = %v, want an error that names --members", err)
 	}
 	for _, i := range []int{5, 6} {
-		h.on(i, "backup", "restore", "--config", config(i), "--no-other-province", "--force", "--members", "310000-5="+IP(5)+":7100,310000-6="+IP(6)+":7100", "sh.backup")
+		h.on(
+			i, "backup", "restore", "--config", config(i), "--no-other-province", "--force",
+			"--members", "310000-5="+IP(5)+":7100,310000-6="+IP(6)+":7100", "sh.backup",
+		)
 		h.start(i, i)
 	}
 	h.allow(5)

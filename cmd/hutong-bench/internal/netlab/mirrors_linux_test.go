@@ -107,7 +107,11 @@ func newDrill(c *country) *drill {
 	now := trust.TimeOf(time.Now())
 	for range 6 {
 		for _, by := range c.issuers {
-			text, handle, err := by.Issue(authority.Claims{Type: licence, Issued: now, Expires: now.Add(24 * time.Hour)})
+			text, handle, err := by.Issue(authority.Claims{
+				Type:    licence,
+				Issued:  now,
+				Expires: now.Add(24 * time.Hour),
+			})
 			c.must(err)
 			d.papers = append(d.papers, &paper{text: text, handle: handle[:], by: by})
 		}
@@ -122,7 +126,12 @@ func (d *drill) revoke() {
 		now := trust.TimeOf(time.Now())
 		d.next++
 		p.stage.Store(revoking)
-		event := statuslog.Event{Kind: statuslog.KindCredential, Subject: statuslog.HandleSubject(p.handle), Status: statuslog.StatusRevoked, Effective: now}
+		event := statuslog.Event{
+			Kind:      statuslog.KindCredential,
+			Subject:   statuslog.HandleSubject(p.handle),
+			Status:    statuslog.StatusRevoked,
+			Effective: now,
+		}
 		d.eventually("a revocation", func(ctx context.Context) error {
 			_, err := p.by.Push([]statuslog.Event{event}, now, func(signed []byte) error {
 				_, err := p.by.nodes.PushBatch(ctx, p.by.token, signed)

@@ -59,7 +59,8 @@ func auditEntryBytes(ctx context.Context, dir string, identifiers bool) (float64
 		for range perSecond - 1 {
 			log.Add(verdict(random, identifiers))
 		}
-		if err := log.Commit(verdict(random, identifiers)); err != nil { // writes and signs, as the end of a real second does
+		// writes and signs, as the end of a real second does
+		if err := log.Commit(verdict(random, identifiers)); err != nil {
 			return 0, err
 		}
 	}
@@ -69,7 +70,8 @@ func auditEntryBytes(ctx context.Context, dir string, identifiers bool) (float64
 		return 0, err
 	}
 	if r.Entries != entries || r.Findings != nil {
-		return 0, fmt.Errorf("the log has %d entries and the findings %v, want %d and none", r.Entries, r.Findings, entries)
+		return 0, fmt.Errorf("the log has %d entries and the findings %v, want %d and none",
+			r.Entries, r.Findings, entries)
 	}
 	bytes, err := size(dir)
 	return float64(bytes) / entries, err
@@ -86,9 +88,15 @@ func verdict(random *rand.Rand, identifier bool) auditlog.Entry {
 		Address: fmt.Sprintf("10.31.%d.%d:%d", n/250, n%250, 32768+random.IntN(28000)),
 	}
 	if identifier {
-		e.Note("identifier", fmt.Sprintf("1.2.156.3005.2.11100000000013127D001.11310000MB0000000A.%09d.001.X", random.IntN(1e9)))
+		e.Note(
+			"identifier",
+			fmt.Sprintf("1.2.156.3005.2.11100000000013127D001.11310000MB0000000A.%09d.001.X", random.IntN(1e9)),
+		)
 	}
-	e.Note("subject", fmt.Sprintf("%016x%016x%016x%016x", random.Uint64(), random.Uint64(), random.Uint64(), random.Uint64()))
+	e.Note(
+		"subject",
+		fmt.Sprintf("%016x%016x%016x%016x", random.Uint64(), random.Uint64(), random.Uint64(), random.Uint64()),
+	)
 	return e
 }
 

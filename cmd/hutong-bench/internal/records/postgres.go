@@ -67,6 +67,10 @@ func (r *Report) measurePostgres(ctx context.Context, o Options, dir string) err
 	r.PostgresRate = median(ours)
 	r.CopyRate = median(theirs)
 	r.PostgresOverCopy = r.PostgresRate / r.CopyRate
-	size := server.DB.QueryRowContext(ctx, `SELECT sum(pg_total_relation_size(relid)) / $1 FROM pg_partition_tree('hutong_records')`, roundWrites*writeRecords)
+	size := server.DB.QueryRowContext(
+		ctx,
+		`SELECT sum(pg_total_relation_size(relid)) / $1 FROM pg_partition_tree('hutong_records')`,
+		roundWrites*writeRecords,
+	)
 	return cmp.Or(err, size.Scan(&r.PostgresBytes))
 }

@@ -19,11 +19,16 @@ type Options struct {
 
 // A Report is the output of `hutong-bench records`. The figures of PostgreSQL are zero if it is not installed.
 type Report struct {
-	QueryCPU             float64 `json:"query_cpu_ms"`           // the median of one node, for 180 days and 31 provinces
-	RecordBytes          float64 `json:"record_bytes"`           // of all files, for each record
-	Verdict              float64 `json:"verdict_us"`             // the inverse of the rate of three nodes with records and audit logs
-	AuditBytes           float64 `json:"audit_bytes"`            // of a verdict's audit entry that names a subject, at 200 a second
-	AuditIdentifierBytes float64 `json:"audit_identifier_bytes"` // the same if the credential also states its identifier
+	// the median of one node, for 180 days and 31 provinces
+	QueryCPU float64 `json:"query_cpu_ms"`
+	// of all files, for each record
+	RecordBytes float64 `json:"record_bytes"`
+	// the inverse of the rate of three nodes with records and audit logs
+	Verdict float64 `json:"verdict_us"`
+	// of a verdict's audit entry that names a subject, at 200 a second
+	AuditBytes float64 `json:"audit_bytes"`
+	// the same if the credential also states its identifier
+	AuditIdentifierBytes float64 `json:"audit_identifier_bytes"`
 
 	PostgresRate     float64 `json:"postgres_per_s,omitzero"`
 	CopyRate         float64 `json:"copy_per_s,omitzero"`
@@ -37,7 +42,12 @@ func Measure(ctx context.Context, o Options) (*Report, error) {
 		return nil, errors.New("--rounds: want at least 1")
 	}
 	r := new(Report)
-	for _, measure := range []func(context.Context, Options, string) error{r.measureAudit, r.measureStore, r.measurePostgres, r.measureVerdicts} {
+	for _, measure := range []func(context.Context, Options, string) error{
+		r.measureAudit,
+		r.measureStore,
+		r.measurePostgres,
+		r.measureVerdicts,
+	} {
 		dir, err := os.MkdirTemp("", "hutong-bench-records-")
 		if err != nil {
 			return nil, err
@@ -60,6 +70,7 @@ func (r *Report) Print(w io.Writer) {
 	row("CPU of a query over 180 days, ms", r.QueryCPU)
 	row("a verdict with records and audit log, µs", r.Verdict)
 	if r.CopyRate > 0 {
-		fmt.Fprintf(w, "PostgreSQL: %.0f records a second, of %.0f bytes; psql: %.0f; ratio %.2f (aim: at least 0.5)\n", r.PostgresRate, r.PostgresBytes, r.CopyRate, r.PostgresOverCopy)
+		fmt.Fprintf(w, "PostgreSQL: %.0f records a second, of %.0f bytes; psql: %.0f; ratio %.2f (aim: at least 0.5)\n",
+			r.PostgresRate, r.PostgresBytes, r.CopyRate, r.PostgresOverCopy)
 	}
 }

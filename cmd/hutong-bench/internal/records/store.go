@@ -36,7 +36,14 @@ func randomUses(first trust.Time, n int) []wire.Use {
 	provinces := identifier.Provinces()[:31]
 	office := func() string { return trusttest.AuthorityCode(home, rand.IntN(offices)) }
 	for i := range uses {
-		u := wire.Use{Time: first + rand.N[trust.Time](86400), Verifier: home, Requester: office(), Home: home, Authority: office(), Result: wire.UseValid}
+		u := wire.Use{
+			Time:      first + rand.N[trust.Time](86400),
+			Verifier:  home,
+			Requester: office(),
+			Home:      home,
+			Authority: office(),
+			Result:    wire.UseValid,
+		}
 		if i%5 == 0 {
 			u.Verifier = provinces[rand.IntN(len(provinces))]
 		}
@@ -78,7 +85,12 @@ func (r *Report) measureStore(ctx context.Context, o Options, dir string) error 
 	var times []time.Duration
 	for _, subject := range wanted {
 		start := cpu()
-		found, err := k.Find(ctx, wire.UseQuery{Home: home, Subjects: []trust.Subject{subject}, Limit: 100, Before: wire.UsesUntil(trust.TimeOf(time.Now()))})
+		found, err := k.Find(ctx, wire.UseQuery{
+			Home:     home,
+			Subjects: []trust.Subject{subject},
+			Limit:    100,
+			Before:   wire.UsesUntil(trust.TimeOf(time.Now())),
+		})
 		times = append(times, cpu()-start)
 		if err != nil || len(found.Uses) != 1 {
 			return fmt.Errorf("a query found %d records, want 1: %v", len(found.Uses), err)

@@ -86,8 +86,16 @@ func verdictMicroseconds(ctx context.Context, parent string) (float64, error) {
 			defer link.CloseIdleConnections()
 			url := "http://" + f.Nodes()[c%3].API() + "/v1/verify"
 			for i := 0; i < each && err == nil; i++ {
-				request := trusttest.Must(http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(texts[(c*each+i)%credentials])))
-				request.Header = http.Header{"Authorization": {"Bearer " + issuer.Token}, "Content-Type": {"text/plain"}}
+				request := trusttest.Must(http.NewRequestWithContext(
+					ctx,
+					http.MethodPost,
+					url,
+					strings.NewReader(texts[(c*each+i)%credentials]),
+				))
+				request.Header = http.Header{
+					"Authorization": {"Bearer " + issuer.Token},
+					"Content-Type":  {"text/plain"},
+				}
 				err = wantValid(link.RoundTrip(request))
 			}
 			return err

@@ -59,7 +59,8 @@ func (w *world) verify(ctx context.Context, c *held, at *member) error {
 		return fmt.Errorf("verifying at %s: %w", s.Name, err)
 	}
 	if right := c.results(w.today, w.now()); !slices.Contains(right, v.Result) {
-		return fmt.Errorf("node %s calls a credential of %s %s, want one of %v: %+v", s.Name, c.from.Code, v.Result, right, v.Reasons)
+		return fmt.Errorf("node %s calls a credential of %s %s, want one of %v: %+v",
+			s.Name, c.from.Code, v.Result, right, v.Reasons)
 	}
 	w.report.count(w.report.Verdicts, string(v.Result), 1)
 	return nil
@@ -128,7 +129,13 @@ func (w *world) work(ctx context.Context, m *member) error {
 	var fresh []*held
 	var events []statuslog.Event
 	event := func(c *held) statuslog.Event {
-		return statuslog.Event{Kind: statuslog.KindCredential, Subject: c.subject, Status: c.next, Effective: w.now(), Expires: c.expires}
+		return statuslog.Event{
+			Kind:      statuslog.KindCredential,
+			Subject:   c.subject,
+			Status:    c.next,
+			Effective: w.now(),
+			Expires:   c.expires,
+		}
 	}
 	for _, kind := range []struct {
 		by     *authority.Authority
@@ -143,7 +150,13 @@ func (w *world) work(ctx context.Context, m *member) error {
 		{m.authority, long, statuslog.StatusSuspended},
 	} {
 		// The extra half day puts the expiry inside a step of the clock, where no verification runs.
-		c := &held{from: m, expires: w.now().Add(kind.days*day + day/2), forged: kind.by == m.forger, status: statuslog.StatusValid, next: kind.status}
+		c := &held{
+			from:    m,
+			expires: w.now().Add(kind.days*day + day/2),
+			forged:  kind.by == m.forger,
+			status:  statuslog.StatusValid,
+			next:    kind.status,
+		}
 		text, handle, err := kind.by.Issue(authority.Claims{Type: credentialType, Issued: w.now(), Expires: c.expires})
 		if err != nil {
 			return err
@@ -157,7 +170,11 @@ func (w *world) work(ctx context.Context, m *member) error {
 	}
 	for range w.Events {
 		handle := authority.NewHandle()
-		events = append(events, event(&held{subject: statuslog.HandleSubject(handle[:]), next: statuslog.StatusRevoked, expires: w.now().Add(short * day)}))
+		events = append(events, event(&held{
+			subject: statuslog.HandleSubject(handle[:]),
+			next:    statuslog.StatusRevoked,
+			expires: w.now().Add(short * day),
+		}))
 	}
 	w.change(func() {
 		w.pool = append(w.pool, fresh...)

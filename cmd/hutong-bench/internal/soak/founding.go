@@ -38,10 +38,15 @@ func (w *world) found(ctx context.Context) (err error) {
 	if err := w.clock.setBack(w.Days); err != nil {
 		return err
 	}
-	w.protector = keyfile.Protector{Passphrase: []byte(rand.Text()), Rounds: 2048} // few rounds suffice for a random passphrase
+	// few rounds suffice for a random passphrase
+	w.protector = keyfile.Protector{Passphrase: []byte(rand.Text()), Rounds: 2048}
 	// The authorities are old enough that their certificates expire after nine tenths of the run.
 	since := w.now().Add(time.Duration(w.Days*9/10-anchorDays) * day)
-	policy := national.Policy{Clocks: national.Clocks{HeadInterval: 3600, MaxHeadAge: maxHeadDays * 86400, Grace: 86400}, Skew: 3600, FormatVersion: 1}
+	policy := national.Policy{
+		Clocks:        national.Clocks{HeadInterval: 3600, MaxHeadAge: maxHeadDays * 86400, Grace: 86400},
+		Skew:          3600,
+		FormatVersion: 1,
+	}
 	options := coordinator.Options{Operator: "Hutong soak", Policy: policy, Since: since}
 	w.coordinator, err = founding.CreateCoordinator(filepath.Join(w.Dir, "national"), w.protector, options, w.now)
 	if err != nil {
@@ -141,7 +146,12 @@ func (w *world) addIssuer(m *member, since trust.Time) (err error) {
 		return err
 	}
 	// A certificate's lifetime counts from its issuance, so that is dated back too.
-	_, err = m.List.AddAnchor(request, province.AnchorGrant{Types: []string{credentialType}, Formats: []string{qrcode.FormatHT1}}, w.protector, since)
+	_, err = m.List.AddAnchor(
+		request,
+		province.AnchorGrant{Types: []string{credentialType}, Formats: []string{qrcode.FormatHT1}},
+		w.protector,
+		since,
+	)
 	return err
 }
 

@@ -34,14 +34,20 @@ type gauge struct {
 
 var gauges = []gauge{
 	{"goroutines", "go_goroutines", 1, 25, 0},
-	{"open files: Pebble's", openTables, 1, 0, 64},           // the records merge at 16 files, and the state at 4 for each of three key ranges
-	{"open files: other", openOthers, 1, 15, 0},              // calls inside the cluster leave connections open for a minute
-	{"heap: Pebble's, KiB", heapPebble, 1024, 0, 80 << 10},   // two databases, each with two memtables of 16 MiB and a cache of 8 MiB
-	{"heap: key tables, KiB", heapTables, 1024, 11 * 256, 0}, // five new authorities with two keys each, and a margin for sampling
-	{"heap: Raft's, KiB", heapRaft, 1024, 0, 4 << 10},        // three connections to and from each of two members, with 256 KiB each
+	// the records merge at 16 files, and the state at 4 for each of three key ranges
+	{"open files: Pebble's", openTables, 1, 0, 64},
+	// calls inside the cluster leave connections open for a minute
+	{"open files: other", openOthers, 1, 15, 0},
+	// two databases, each with two memtables of 16 MiB and a cache of 8 MiB
+	{"heap: Pebble's, KiB", heapPebble, 1024, 0, 80 << 10},
+	// five new authorities with two keys each, and a margin for sampling
+	{"heap: key tables, KiB", heapTables, 1024, 11 * 256, 0},
+	// three connections to and from each of two members, with 256 KiB each
+	{"heap: Raft's, KiB", heapRaft, 1024, 0, 4 << 10},
 	{"heap: other, KiB", heapOthers, 1024, 1 << 10, 0},
-	{"resident memory, KiB", "process_resident_memory_bytes", 1024, 128 << 10, 0}, // four memtables of 16 MiB, and as much garbage
-	{"disk: state, KiB", stateDir, 1024, 32 << 10, 0},                             // plus eventBytes for each event
+	// four memtables of 16 MiB, and as much garbage
+	{"resident memory, KiB", "process_resident_memory_bytes", 1024, 128 << 10, 0},
+	{"disk: state, KiB", stateDir, 1024, 32 << 10, 0}, // plus eventBytes for each event
 	{"disk: Raft, KiB", "raft", 1024, 64 << 10, 0},
 	{"disk: records, KiB", "records", 1024, 32 << 10, 0},
 	{"disk: changes, KiB", "changes", 1024, 0, 5 * 256}, // a bounded history of each member's trust list

@@ -65,7 +65,11 @@ func Serve(ctx context.Context, file, profiles string, old bool) error {
 	mux.HandleFunc("/debug/pprof/", pprof.Index)
 	mux.HandleFunc("/usage", serveUsage)
 	go http.Serve(listener, mux)
-	n, err := node.OpenIn(node.Environment{Clock: c.now}, cfg, slog.New(loglimit.New(slog.NewJSONHandler(os.Stderr, nil))))
+	n, err := node.OpenIn(
+		node.Environment{Clock: c.now},
+		cfg,
+		slog.New(loglimit.New(slog.NewJSONHandler(os.Stderr, nil))),
+	)
 	if err != nil {
 		return err
 	}

@@ -132,7 +132,11 @@ func (m *member) signIn(ctx context.Context) error {
 	return err
 }
 
-func (m *member) callSession(ctx context.Context, method string, cookies []*http.Cookie) (signedIn bool, set []*http.Cookie, err error) {
+func (m *member) callSession(
+	ctx context.Context,
+	method string,
+	cookies []*http.Cookie,
+) (signedIn bool, set []*http.Cookie, err error) {
 	req, err := http.NewRequestWithContext(ctx, method, pick(m.awake()).Client.Base()+"/v1/session", nil)
 	if err != nil {
 		return false, nil, err

@@ -33,7 +33,13 @@ type Growth struct {
 }
 
 func newReport(o Options) *Report {
-	return &Report{Provinces: o.Provinces, Days: o.Days, Verdicts: map[string]int{}, Done: map[string]int{}, DaysLeft: map[string]int{}}
+	return &Report{
+		Provinces: o.Provinces,
+		Days:      o.Days,
+		Verdicts:  map[string]int{},
+		Done:      map[string]int{},
+		DaysLeft:  map[string]int{},
+	}
 }
 
 func (r *Report) count(in map[string]int, what string, n int) {
@@ -81,7 +87,8 @@ func (r *Report) Err() (err error) {
 
 // Print writes the report as tables.
 func (r *Report) Print(w io.Writer) {
-	fmt.Fprintf(w, "%d provinces of three nodes, %d days in %s\n", r.Provinces, r.Days, time.Duration(r.Seconds)*time.Second)
+	fmt.Fprintf(w, "%d provinces of three nodes, %d days in %s\n",
+		r.Provinces, r.Days, time.Duration(r.Seconds)*time.Second)
 	table := func(title string, rows map[string]int) {
 		fmt.Fprintf(w, "\n%s\n", title)
 		for _, name := range slices.Sorted(maps.Keys(rows)) {

@@ -17,19 +17,27 @@ import (
 
 // Options configure a run.
 type Options struct {
-	Binary    string        // a program whose command soak-node calls Serve
-	Dir       string        // receives keys, data, logs and profiles
-	Provinces int           // 3 to 5, of three nodes each
-	Days      int           // 40 to 700
-	Day       time.Duration // least real time for a day
-	Rate      int           // verifications per real second
-	Events    int           // further revocations in a province each day; their credentials expire soon and are never shown
-	Progress  func(string)
+	// a program whose command soak-node calls Serve
+	Binary string
+	// receives keys, data, logs and profiles
+	Dir string
+	// 3 to 5, of three nodes each
+	Provinces int
+	// 40 to 700
+	Days int
+	// least real time for a day
+	Day time.Duration
+	// verifications per real second
+	Rate int
+	// further revocations in a province each day; their credentials expire soon and are never shown
+	Events   int
+	Progress func(string)
 }
 
 func (o Options) check() error {
 	if o.Provinces < 3 || o.Provinces > len(codes) || o.Days < 40 || o.Days > 700 || o.Rate < 1 || o.Rate > 10_000 {
-		return fmt.Errorf("--provinces %d, --days %d and --rate %d, want 3 to 5, 40 to 700 and 1 to 10000", o.Provinces, o.Days, o.Rate)
+		return fmt.Errorf("--provinces %d, --days %d and --rate %d, want 3 to 5, 40 to 700 and 1 to 10000",
+			o.Provinces, o.Days, o.Rate)
 	}
 	if o.Events < 0 || o.Events > 4000 {
 		return fmt.Errorf("--events %d, want 0 to 4000", o.Events)
@@ -88,7 +96,9 @@ func (w *world) live(ctx context.Context, today int) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := each(ctx, w.injectFault, w.changeStatuses, w.watchDeadlines, w.runProject, w.nightJobs, w.sample); err != nil {
+	if err := each(
+		ctx, w.injectFault, w.changeStatuses, w.watchDeadlines, w.runProject, w.nightJobs, w.sample,
+	); err != nil {
 		return err
 	}
 	return delay.Sleep(ctx, time.Until(evening))

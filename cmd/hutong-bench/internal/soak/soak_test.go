@@ -31,7 +31,11 @@ func TestResults(t *testing.T) {
 		"revoked":    {held{expires: 9, status: revoked, next: revoked}, member{}, "[invalid]"},
 		"six days":   {held{expires: 9, status: good, next: good}, member{lostOn: 14}, "[valid]"},
 		"eight days": {held{expires: 9, status: good, next: good}, member{lostOn: 12}, "[indeterminate]"},
-		"recovering": {held{expires: 9, status: revoked, next: revoked}, member{recovering: true}, "[indeterminate invalid]"},
+		"recovering": {
+			held{expires: 9, status: revoked, next: revoked},
+			member{recovering: true},
+			"[indeterminate invalid]",
+		},
 	} {
 		c.held.from = &c.from
 		if got := fmt.Sprint(slices.Compact(c.results(20, 5))); got != c.want {

@@ -57,7 +57,8 @@ func liveHeap() map[string]float64 {
 	parts := map[string]float64{}
 	for _, r := range records[:n] {
 		if used := float64(r.InUseBytes()); used > 0 {
-			sampled := -math.Expm1(-used / float64(r.InUseObjects()) / float64(runtime.MemProfileRate)) // the chance for each object
+			// the chance for each object
+			sampled := -math.Expm1(-used / float64(r.InUseObjects()) / float64(runtime.MemProfileRate))
 			parts[heapPart(r.Stack())] += used / sampled
 		}
 	}
@@ -70,7 +71,8 @@ func heapPart(stack []uintptr) string {
 		callee := f.Function
 		f, more = frames.Next()
 		switch {
-		case strings.Contains(f.Function, "pebble/v2/internal/manual."), strings.Contains(f.Function, "pebble/v2/internal/cache."):
+		case strings.Contains(f.Function, "pebble/v2/internal/manual."),
+			strings.Contains(f.Function, "pebble/v2/internal/cache."):
 			return heapPebble
 		case strings.Contains(f.Function, "sm2sig/fixedbase.newTable"):
 			return heapTables

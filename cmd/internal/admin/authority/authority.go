@@ -60,14 +60,21 @@ func IsKeyDir(dir string) bool {
 //
 // dir may have other files, but no request and no keys of another role: the error is then keydir.ErrNotEmpty. The request is written
 // last, and Create continues with the keys of an interrupted call.
-func Create(dir string, protector keyfile.Protector, province trust.Province, authority, name, id string) (*Authority, error) {
+func Create(
+	dir string,
+	protector keyfile.Protector,
+	province trust.Province,
+	authority, name, id string,
+) (*Authority, error) {
 	r := Request{Version: keydir.RequestVersion, Province: province, Authority: authority, Name: name, ID: id}
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	keys, _ := os.ReadDir(filepath.Join(dir, "keys")) // if it is unreadable, writing a key fails too
 	foreign := func(e os.DirEntry) bool { return "keys/"+e.Name() != credentialKey && "keys/"+e.Name() != statusKey }
-	if keydir.Exists(filepath.Join(dir, RequestFile)) || keydir.Exists(filepath.Join(dir, numberFile)) || slices.ContainsFunc(keys, foreign) {
+	if keydir.Exists(filepath.Join(dir, RequestFile)) ||
+		keydir.Exists(filepath.Join(dir, numberFile)) ||
+		slices.ContainsFunc(keys, foreign) {
 		return nil, fmt.Errorf("creating directory %s: %w", dir, keydir.ErrNotEmpty)
 	}
 	for _, sub := range []string{"keys", "outbox", "batches", "receipts"} {
@@ -129,13 +136,18 @@ func (a *Authority) SigningKey() (*sm2sig.PrivateKey, error) { return a.credenti
 
 // Claims is the content of a credential. Issue adds the province, anchor and authority.
 type Claims struct {
-	Type         string // 证照类型代码
-	Issued       trust.Time
-	NotBefore    trust.Time              // zero: from Issued on
-	Expires      trust.Time              // zero: 长期
-	Presentation bool                    // a short-lived presentation code
-	Handle       [qrcode.HandleSize]byte // zero: random, for a licence without an identifier; all forms of a licence share it
-	Face         []credential.Claim      // the visible claims
+	Type   string // 证照类型代码
+	Issued trust.Time
+	// zero: from Issued on
+	NotBefore trust.Time
+	// zero: 长期
+	Expires trust.Time
+	// a short-lived presentation code
+	Presentation bool
+	// zero: random, for a licence without an identifier; all forms of a licence share it
+	Handle [qrcode.HandleSize]byte
+	// the visible claims
+	Face []credential.Claim
 }
 
 // NewHandle returns a new random status handle.

@@ -62,8 +62,14 @@ func TestIssue(t *testing.T) {
 	if a.StatusKey.VerifyRaw(c.Message, c.Signature) {
 		t.Error("the credential verifies under the status key")
 	}
-	if !bytes.Equal(c.Handle, handle[:]) || c.Province != shanghai || c.Anchor != a.ID || c.Authority != police || c.Type != licence ||
-		c.Issued != now || c.Expires != now+3600 || len(c.Face) != 1 {
+	if !bytes.Equal(c.Handle, handle[:]) ||
+		c.Province != shanghai ||
+		c.Anchor != a.ID ||
+		c.Authority != police ||
+		c.Type != licence ||
+		c.Issued != now ||
+		c.Expires != now+3600 ||
+		len(c.Face) != 1 {
 		t.Errorf("Decode(Issue(%+v)) = %+v, want the same claims", claims, c)
 	}
 	again, other, err := a.Issue(claims)
@@ -253,7 +259,8 @@ func TestPushAfterUnknownOutcome(t *testing.T) {
 		c.a = a
 		done, err := a.Push(revocation(2, now), now, c.send)
 		if err != nil || done.Resent != 1 || done.Number != 2 || len(c.taken) != 2 {
-			t.Errorf("next Push (first one taken: %v) = %+v, %v with %d taken, want batch 1 again, then 2", lost, done, err, len(c.taken))
+			t.Errorf("next Push (first one taken: %v) = %+v, %v with %d taken, want batch 1 again, then 2",
+				lost, done, err, len(c.taken))
 		}
 	}
 }

@@ -24,7 +24,10 @@ type unsignedRequest struct {
 //
 // If the outcome is unknown, the request stays in the outbox. The next call sends it first and reports resent; the cluster counts it
 // once. If that call has the same events, it sends nothing else. The implied events at their end may be missing, because the log has them now.
-func (a *Authority) PushEvents(events []api.Event, send func(key string, in api.Events) error) (resent bool, err error) {
+func (a *Authority) PushEvents(
+	events []api.Event,
+	send func(key string, in api.Events) error,
+) (resent bool, err error) {
 	unlock, err := a.lock()
 	if err != nil {
 		return false, err

@@ -56,7 +56,12 @@ func TestPushEvents(t *testing.T) {
 	if resent, err := ask(loaded, "valid"); resent || err != nil {
 		t.Errorf("Ask() after a refusal = %v, %v, want it sent alone", resent, err)
 	}
-	if len(all) != 7 || all[1].key != all[2].key || all[1] != all[3] || all[4].key == all[1].key || all[5].key == all[4].key || all[0].key == all[1].key {
+	if len(all) != 7 ||
+		all[1].key != all[2].key ||
+		all[1] != all[3] ||
+		all[4].key == all[1].key ||
+		all[5].key == all[4].key ||
+		all[0].key == all[1].key {
 		t.Errorf("sent %+v, want the second three times under one key and every other under its own", all)
 	}
 	outcomes = []error{lost, trust.Refuse("unauthorized", "another token"), nil}
@@ -65,7 +70,8 @@ func TestPushEvents(t *testing.T) {
 	}
 	for _, want := range []error{outcomes[0], nil} {
 		if resent, err := ask(loaded, "lapsed"); !resent || !errors.Is(err, want) || all[len(all)-1] != all[7] {
-			t.Errorf("Ask() with an unknown outcome before = %v, %v, want %v and the first request again", resent, err, want)
+			t.Errorf("Ask() with an unknown outcome before = %v, %v, want %v and the first request again",
+				resent, err, want)
 		}
 	}
 	outcomes = []error{lost, nil}

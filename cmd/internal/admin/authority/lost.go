@@ -75,13 +75,22 @@ func (a *Authority) restore(from, to uint64, now trust.Time, send func([]byte) e
 		}
 	}
 	if missing != nil {
-		return fmt.Errorf("the cluster lost batches %d to %d after accepting them, and %s has no copy of %s; see \"Lost batches\" in docs/operate/backup.md",
-			from, to, filepath.Dir(batchFile(a.dir, from)), strings.Join(missing, ", "))
+		return fmt.Errorf(
+			"the cluster lost batches %d to %d after accepting them, and %s has no copy of %s; see \"Lost batches\" in docs/operate/backup.md",
+			from,
+			to,
+			filepath.Dir(batchFile(a.dir, from)),
+			strings.Join(missing, ", "),
+		)
 	}
 	for number := from; number <= to; number++ {
 		err := a.sendLost(number, now, send)
 		if rejected(err) { // not wrapped: the refusal concerns this batch, not the caller's
-			return fmt.Errorf("resending batch %d, which the cluster accepted and lost: %v; see \"Lost batches\" in docs/operate/backup.md", number, err)
+			return fmt.Errorf(
+				"resending batch %d, which the cluster accepted and lost: %v; see \"Lost batches\" in docs/operate/backup.md",
+				number,
+				err,
+			)
 		}
 		if err != nil {
 			return fmt.Errorf("resending batch %d, which the cluster accepted and lost: %w", number, err)

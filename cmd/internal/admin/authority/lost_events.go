@@ -63,7 +63,8 @@ func (a *Authority) ResendEvents(log EventLog) (sent int, left error) {
 		return 0, err
 	}
 	defer unlock()
-	files, err := os.ReadDir(filepath.Join(a.dir, keptDir)) // before the log, so that a newer request does not look lost
+	// before the log, so that a newer request does not look lost
+	files, err := os.ReadDir(filepath.Join(a.dir, keptDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return 0, err
 	}
@@ -71,12 +72,17 @@ func (a *Authority) ResendEvents(log EventLog) (sent int, left error) {
 	if err != nil {
 		return 0, err
 	}
-	for _, file := range slices.DeleteFunc(files, func(f fs.DirEntry) bool { return filepath.Ext(f.Name()) != ".json" }) {
+	for _, file := range slices.DeleteFunc(files, func(f fs.DirEntry) bool {
+		return filepath.Ext(f.Name()) != ".json"
+	}) {
 		path := filepath.Join(a.dir, keptDir, file.Name())
 		n, err := a.resendKept(path, logged, log)
 		sent += n
 		if rejected(err) && !isSenderError(err) {
-			left = errors.Join(left, fmt.Errorf("%s was not resent; submit its changes again, and delete it: %w", path, err))
+			left = errors.Join(
+				left,
+				fmt.Errorf("%s was not resent; submit its changes again, and delete it: %w", path, err),
+			)
 		} else if err != nil {
 			return sent, errors.Join(left, err)
 		}
@@ -103,7 +109,10 @@ func (a *Authority) resendKept(path string, logged Logged, log EventLog) (sent i
 	case slices.ContainsFunc(kept.Events, func(e api.Event) bool { return e.Corrects != nil }):
 		return 0, trust.Refuse(trust.Contradiction, "it corrects a position of the log that another event may have now")
 	}
-	r, err := log.Send(fmt.Sprintf("resend-%x-%d", kept.Batch[:16], kept.First), api.Events{Authority: a.Authority, Events: kept.Events})
+	r, err := log.Send(fmt.Sprintf("resend-%x-%d", kept.Batch[:16], kept.First), api.Events{
+		Authority: a.Authority,
+		Events:    kept.Events,
+	})
 	if err != nil {
 		return 0, err
 	}

@@ -48,9 +48,16 @@ func TestResendEvents(t *testing.T) {
 	log := &eventLog{receipts: map[string]api.Receipt{}, broken: true}
 	log.Logged = authority.Logged{sm3.Sum([]byte("logged")): true}
 	for i, e := range []api.Event{
-		{Reason: "logged"}, {Reason: "first"}, {Reason: "rejected"}, {Corrects: &api.Position{Position: 2}}, {Reason: "second"},
+		{Reason: "logged"},
+		{Reason: "first"},
+		{Reason: "rejected"},
+		{Corrects: &api.Position{Position: 2}},
+		{Reason: "second"},
 	} {
-		err := a.KeepEvents([]api.Event{e}, api.Receipt{Digest: sm3.Sum([]byte(e.Reason)), Recorded: keptFrom + trust.Time(i)})
+		err := a.KeepEvents([]api.Event{e}, api.Receipt{
+			Digest:   sm3.Sum([]byte(e.Reason)),
+			Recorded: keptFrom + trust.Time(i),
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +68,8 @@ func TestResendEvents(t *testing.T) {
 	}
 
 	if sent, err := a.ResendEvents(log); sent != 0 || !errors.Is(err, errLine) || len(log.got) != 1 {
-		t.Errorf("ResendEvents(broken line) = %d, %v after %d events, want it to stop at the first", sent, err, len(log.got))
+		t.Errorf("ResendEvents(broken line) = %d, %v after %d events, want it to stop at the first",
+			sent, err, len(log.got))
 	}
 	log.broken = false
 	for _, want := range []int{3, 0} {

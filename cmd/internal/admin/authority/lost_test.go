@@ -33,7 +33,13 @@ func TestPushRestoresWhatTheClusterLost(t *testing.T) {
 		c.taken = c.taken[:left:left] // back from a backup
 		done, err := a.Push(revocation(4, now), now, c.send)
 		if err != nil || done.Number != 4 || len(c.taken) != 4 || !reflect.DeepEqual(c.taken[:3], before) {
-			t.Errorf("Push to a cluster with %d of 3 batches = %+v, %v with %d taken, want the lost ones as they were, then 4", left, done, err, len(c.taken))
+			t.Errorf(
+				"Push to a cluster with %d of 3 batches = %+v, %v with %d taken, want the lost ones as they were, then 4",
+				left,
+				done,
+				err,
+				len(c.taken),
+			)
 		}
 		if want := []uint64{1, 2, 3}[left:]; !reflect.DeepEqual(done.Restored, want) {
 			t.Errorf("Push to a cluster with %d of 3 batches restored %v, want %v", left, done.Restored, want)
@@ -59,7 +65,11 @@ func TestRestoringResumes(t *testing.T) {
 		t.Fatalf("Push that broke off at batch 3 = %+v, %v, want 2 restored and the error", done, err)
 	}
 	done, err = a.Push(revocation(5, now), now, c.send)
-	if err != nil || !reflect.DeepEqual(done.Restored, []uint64{3}) || done.Resent != 4 || done.Number != 5 || len(c.taken) != 5 {
+	if err != nil ||
+		!reflect.DeepEqual(done.Restored, []uint64{3}) ||
+		done.Resent != 4 ||
+		done.Number != 5 ||
+		len(c.taken) != 5 {
 		t.Errorf("next Push = %+v, %v with %d taken, want 3 restored, 4 sent again, then 5", done, err, len(c.taken))
 	}
 }
@@ -73,7 +83,9 @@ func TestPushNamesMissingCopies(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := a.Push(revocation(4, now), now, c.send)
-	if err == nil || !strings.Contains(err.Error(), "lost batches 2 to 3") || !strings.Contains(err.Error(), "no copy of 2;") {
+	if err == nil ||
+		!strings.Contains(err.Error(), "lost batches 2 to 3") ||
+		!strings.Contains(err.Error(), "no copy of 2;") {
 		t.Errorf("Push without a copy of batch 2 = %v, want an error that names it", err)
 	}
 	if len(c.taken) != 1 {
@@ -164,7 +176,8 @@ func TestPushAs(t *testing.T) {
 	c.taken = c.taken[:1:1]
 	done, err := a.PushAs(2, revocation(4, now), now, c.send)
 	if err == nil || !reflect.DeepEqual(done.Restored, []uint64{2, 3}) || len(c.taken) != 3 {
-		t.Fatalf("PushAs(2) = %+v, %v with %d taken, want the lost batches restored and a refusal", done, err, len(c.taken))
+		t.Fatalf("PushAs(2) = %+v, %v with %d taken, want the lost batches restored and a refusal",
+			done, err, len(c.taken))
 	}
 	if _, err := a.PushAs(4, revocation(4, now), now, c.send); err != nil || len(c.taken) != 4 {
 		t.Errorf("PushAs(4) = %v with %d taken, want 4", err, len(c.taken))

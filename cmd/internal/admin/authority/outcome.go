@@ -45,7 +45,8 @@ func isSenderError(outcome error) bool {
 		return false
 	}
 	switch refusal.Code {
-	case trust.UnknownKey, trust.UnknownAuthority, "unauthorized", "forbidden", "not-found", "method-not-allowed", "unsupported-media-type",
+	case trust.UnknownKey, trust.UnknownAuthority, "unauthorized", "forbidden", "not-found", "method-not-allowed",
+		"unsupported-media-type",
 		api.NodeOnly:
 		return true
 	}

@@ -19,8 +19,15 @@ func TestWrongSender(t *testing.T) {
 		status int
 		code   string
 	}{
-		{401, "unauthorized"}, {403, "forbidden"}, {403, "unknown-key"}, {403, "unknown-authority"}, {404, "not-found"}, {405, "method-not-allowed"},
-		{415, "unsupported-media-type"}, {421, api.NodeOnly}, {429, "too-many-requests"},
+		{401, "unauthorized"},
+		{403, "forbidden"},
+		{403, "unknown-key"},
+		{403, "unknown-authority"},
+		{404, "not-found"},
+		{405, "method-not-allowed"},
+		{415, "unsupported-media-type"},
+		{421, api.NodeOnly},
+		{429, "too-many-requests"},
 	} {
 		a, _ := create(t)
 		answer := authority.Outcome(&client.ProblemError{Problem: api.Problem{Status: test.status, Code: test.code}})
@@ -33,7 +40,8 @@ func TestWrongSender(t *testing.T) {
 			t.Errorf("Push answered with %s = %v, want that answer", test.code, err)
 		}
 		if done, err := a.Push(revocation(3, now), now, c.send); err != nil || done.Resent != 1 || len(c.taken) != 2 {
-			t.Errorf("Push after %s = %+v, %v with %d taken, want batch 1 sent again, then 2", test.code, done, err, len(c.taken))
+			t.Errorf("Push after %s = %+v, %v with %d taken, want batch 1 sent again, then 2",
+				test.code, done, err, len(c.taken))
 		}
 	}
 }
@@ -65,7 +73,11 @@ func TestRefusedStatementIsKept(t *testing.T) {
 
 func TestWrongSenderOfSomethingNew(t *testing.T) {
 	a, _ := create(t)
-	c := &cluster{t: t, a: a, fault: authority.Outcome(&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}})}
+	c := &cluster{
+		t:     t,
+		a:     a,
+		fault: authority.Outcome(&client.ProblemError{Problem: api.Problem{Status: 401, Code: "unauthorized"}}),
+	}
 	if _, err := a.Push(revocation(1, now), now, c.send); err == nil {
 		t.Fatal("Push with a wrong token = nil, want the refusal")
 	}

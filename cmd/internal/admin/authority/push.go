@@ -37,7 +37,11 @@ type numberState struct {
 // resends them before anything else.
 //
 // The key directory stores the batch number, so only one copy of it may be in use. Calls from several processes are serialized.
-func (a *Authority) Push(events []statuslog.Event, now trust.Time, send func(signed []byte) error) (done Pushed, err error) {
+func (a *Authority) Push(
+	events []statuslog.Event,
+	now trust.Time,
+	send func(signed []byte) error,
+) (done Pushed, err error) {
 	unlock, err := a.lock()
 	if err != nil {
 		return done, err
@@ -61,7 +65,12 @@ func (a *Authority) Push(events []statuslog.Event, now trust.Time, send func(sig
 // and never enters the outbox. Batches from the outbox and batches that the cluster has lost go first, and may use up the number.
 //
 // Number is set once the batch was passed to send.
-func (a *Authority) PushAs(number uint64, events []statuslog.Event, now trust.Time, send func(signed []byte) error) (done Pushed, err error) {
+func (a *Authority) PushAs(
+	number uint64,
+	events []statuslog.Event,
+	now trust.Time,
+	send func(signed []byte) error,
+) (done Pushed, err error) {
 	unlock, err := a.lock()
 	if err != nil {
 		return done, err
@@ -159,7 +168,12 @@ func (a *Authority) Batch(events []statuslog.Event, number uint64, now trust.Tim
 }
 
 // follow delivers events under number or, failing that, under the number that the cluster expects. It returns the number used.
-func (a *Authority) follow(events []statuslog.Event, number uint64, now trust.Time, send func([]byte) error) (uint64, error) {
+func (a *Authority) follow(
+	events []statuslog.Event,
+	number uint64,
+	now trust.Time,
+	send func([]byte) error,
+) (uint64, error) {
 	err := a.deliver(events, number, now, send)
 	var expected *ExpectedError
 	if errors.As(err, &expected) && expected.Number != number {

@@ -44,5 +44,8 @@ func (a *Authority) KeepReceipt(r *api.Receipt, signed []byte, l *national.List)
 	if err := d.Verify(l); err != nil {
 		return err
 	}
-	return keydir.Write(filepath.Join(a.dir, "receipts", fmt.Sprintf("%06d-%x.json", d.Number, d.Digest[:4])), []byte(r.Envelope))
+	return keydir.Write(
+		filepath.Join(a.dir, "receipts", fmt.Sprintf("%06d-%x.json", d.Number, d.Digest[:4])),
+		[]byte(r.Envelope),
+	)
 }

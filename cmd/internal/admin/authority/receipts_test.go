@@ -24,7 +24,14 @@ func TestOnlyAProofOfTheSentBatchIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	batch := []byte("batch")
-	statement := receipt.Batch{Province: own.Code, Authority: "A", Number: 1, Digest: sm3.Sum(batch), Position: 3, Recorded: 1000}
+	statement := receipt.Batch{
+		Province:  own.Code,
+		Authority: "A",
+		Number:    1,
+		Digest:    sm3.Sum(batch),
+		Position:  3,
+		Recorded:  1000,
+	}
 	signed := string(trusttest.Must(statement.Sign(&before, []*sm2sig.PrivateKey{own.HeadKey()})))
 	r := api.Receipt{Number: 1, Digest: statement.Digest, Position: 3, Recorded: 1000, Envelope: signed}
 	unsigned := r

@@ -64,7 +64,11 @@ func (r *Request) check() error {
 var validID = regexp.MustCompile(`^[a-z0-9.-]{1,64}$`).MatchString
 
 // save signs the request with both keys, writes it to dir and loads dir.
-func (r Request) save(dir string, protector keyfile.Protector, credential, status *sm2sig.PrivateKey) (*Authority, error) {
+func (r Request) save(
+	dir string,
+	protector keyfile.Protector,
+	credential, status *sm2sig.PrivateKey,
+) (*Authority, error) {
 	r.CredentialKey = credential.Public()
 	r.StatusKey = status.Public()
 	raw, err := keydir.SignRequest(RequestType, r, credential, status)
@@ -87,5 +91,8 @@ func (a *Authority) WriteCSR() error {
 	if err != nil {
 		return err
 	}
-	return keydir.Write(filepath.Join(a.dir, CSRFile), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))
+	return keydir.Write(filepath.Join(a.dir, CSRFile), pem.EncodeToMemory(&pem.Block{
+		Type:  "CERTIFICATE REQUEST",
+		Bytes: der,
+	}))
 }

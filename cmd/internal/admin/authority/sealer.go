@@ -25,7 +25,8 @@ func (a *Authority) Sealer() (s copies.Sealer, err error) {
 		return s, err
 	}
 	if s.Seal, err = keydir.Read(filepath.Join(a.dir, SealFile)); errors.Is(err, fs.ErrNotExist) {
-		if _, absent := os.Stat(filepath.Join(a.dir, OriginalsFile)); absent == nil { // a copy maker that could copy nothing
+		// a copy maker that could copy nothing
+		if _, absent := os.Stat(filepath.Join(a.dir, OriginalsFile)); absent == nil {
 			return s, err
 		}
 		return s, nil

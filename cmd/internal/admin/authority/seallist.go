@@ -81,7 +81,8 @@ func sealRowsOfJSON(text string) (rows []sealRow, err error) {
 func sealRowsOfCSV(text string) (rows []sealRow, _ error) {
 	lines, err := csv.NewReader(strings.NewReader(text)).ReadAll()
 	if bad, ok := errors.AsType[*csv.ParseError](err); ok && bad.StartLine > 1 {
-		return nil, fmt.Errorf("line %d has a stray quote, or not as many cells as the first; export the list again", bad.StartLine)
+		return nil, fmt.Errorf("line %d has a stray quote, or not as many cells as the first; export the list again",
+			bad.StartLine)
 	}
 	if len(lines) == 0 || !slices.Contains(lines[0], "sealCode") || !slices.Contains(lines[0], "revocationTime") {
 		return nil, errors.New("want a JSON array, or CSV with the columns sealCode and revocationTime")

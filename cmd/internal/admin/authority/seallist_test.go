@@ -9,17 +9,37 @@ import (
 )
 
 var sealLists = []struct{ name, text, want string }{
-	{"JSON", `[{"sealCode":"31010100000001","sealName":"章","revocationTime":"2026-11-22 16:00:00","invalidType":"1","more":{}}]`, "rescinded 2026-11-22T08:00:00Z"},
-	{"numbers", `[{"sealCode":31010100000001,"revocationTime":"2026-11-22T08:00:00Z","invalidType":2}]`, "revoked 2026-11-22T08:00:00Z"},
-	{"吊销", `[{"sealCode":"31010100000001","revocationTime":"2026-11-22","invalidType":0}]`, "revoked 2026-11-21T16:00:00Z"},
+	{
+		"JSON",
+		`[{"sealCode":"31010100000001","sealName":"章","revocationTime":"2026-11-22 16:00:00","invalidType":"1","more":{}}]`,
+		"rescinded 2026-11-22T08:00:00Z",
+	},
+	{
+		"numbers",
+		`[{"sealCode":31010100000001,"revocationTime":"2026-11-22T08:00:00Z","invalidType":2}]`,
+		"revoked 2026-11-22T08:00:00Z",
+	},
+	{
+		"吊销",
+		`[{"sealCode":"31010100000001","revocationTime":"2026-11-22","invalidType":0}]`,
+		"revoked 2026-11-21T16:00:00Z",
+	},
 	{"no type", `[{"sealCode":"31010100000001","revocationTime":"2026-11-22","invalidType":null}]`, "untyped revoked"},
-	{"CSV from Excel", "\ufeffsealName,sealCode,revocationTime\r\n章,31010100000001,2026/1/2 8:04\r\n", "untyped revoked 2026-01-02T00:04:00Z"},
+	{
+		"CSV from Excel",
+		"\ufeffsealName,sealCode,revocationTime\r\n章,31010100000001,2026/1/2 8:04\r\n",
+		"untyped revoked 2026-01-02T00:04:00Z",
+	},
 	{"GBK", "sealCode,revocationTime,invalidType\n31010100000001,2026-11-22,\xb3\xb7\xcf\xfa\n", "rescinded"},
 	{"a rounded code", "sealCode,sealName,revocationTime\n3.10101E+13,章,2026-11-22\n", "rounded"},
 	{"free text without a name", "sealCode,revocationTime\nesID,2026-11-22\n", "name is needed"},
 	{"an unknown type", "sealCode,revocationTime,invalidType\n31010100000001,2026-11-22,3\n", `invalidType "3"`},
 	{"a null date", "sealCode,revocationTime\n31010100000001,1970-01-01 08:00:00\n", "want a time"},
-	{"a bad row before a good one", "sealCode,revocationTime\n,2026-11-22\n31010100000001,2026-11-22\n", "missing; 2 untyped revoked"},
+	{
+		"a bad row before a good one",
+		"sealCode,revocationTime\n,2026-11-22\n31010100000001,2026-11-22\n",
+		"missing; 2 untyped revoked",
+	},
 	{"other columns", "code,time\n", "want a JSON array"},
 	{"half a file", `[{"sealCode":"31010100000001"`, "unexpected end"},
 	{"empty", "", "want a JSON array"},

@@ -26,26 +26,46 @@ func (in *installation) admit() error {
 	}
 	old, err := ReadManifest(raw)
 	if err != nil {
-		return trust.Refuse(trust.Malformed, "%s is damaged; make sure that this is the right bundle, delete that file, and repeat the command", in.path(ManifestFile))
+		return trust.Refuse(
+			trust.Malformed,
+			"%s is damaged; make sure that this is the right bundle, delete that file, and repeat the command",
+			in.path(ManifestFile),
+		)
 	}
 	in.old = old
 	other := func(err error) error {
-		return fmt.Errorf("%w; install the right bundle, or stop the node, move its data away and repeat with --replace", err)
+		return fmt.Errorf(
+			"%w; install the right bundle, or stop the node, move its data away and repeat with --replace",
+			err,
+		)
 	}
 	switch {
 	case in.Replace && in.replaces():
 		return nil // admitData checks that the data is gone
 	case in.Province != old.Province:
-		return other(trust.Refuse(trust.ForeignProvince, "the bundle is for province %s, but %s has a node of %s", in.Province, in.Target.Dir, old.Province))
+		return other(trust.Refuse(trust.ForeignProvince, "the bundle is for province %s, but %s has a node of %s",
+			in.Province, in.Target.Dir, old.Province))
 	case in.Cluster != old.Cluster:
-		return other(trust.Refuse(trust.NotPinned, "the bundle is for cluster %s, but %s has a node of cluster %s", in.Cluster.Short(), in.Target.Dir, old.Cluster.Short()))
+		return other(trust.Refuse(trust.NotPinned, "the bundle is for cluster %s, but %s has a node of cluster %s",
+			in.Cluster.Short(), in.Target.Dir, old.Cluster.Short()))
 	case in.replaces():
-		return other(trust.Refuse(trust.NotPinned, "the bundle is for %s, but %s has %s", in.Name, in.Target.Dir, old.Name))
-	case !old.SignedBy(in.Keys[0].ID()): // a later key starts afresh, because a thief of the earlier one could have signed any number
+		return other(trust.Refuse(trust.NotPinned, "the bundle is for %s, but %s has %s",
+			in.Name, in.Target.Dir, old.Name))
+	case !old.SignedBy(in.Keys[0].ID()):
+		// a later key starts afresh, because a thief of the earlier one could have signed any number
 	case in.National < old.National:
-		return trust.Refuse(trust.Rollback, "the bundle has national list %d, but list %d is installed; write a new one with `hutong province pack`", in.National, old.National)
+		return trust.Refuse(
+			trust.Rollback,
+			"the bundle has national list %d, but list %d is installed; write a new one with `hutong province pack`",
+			in.National, old.National,
+		)
 	case in.Serial < old.Serial:
-		return trust.Refuse(trust.Rollback, "the bundle has serial %d and is older than the installed one, %d; write a new one with `hutong province pack`", in.Serial, old.Serial)
+		return trust.Refuse(
+			trust.Rollback,
+			"the bundle has serial %d and is older than the installed one, %d; write a new one with `hutong province pack`",
+			in.Serial,
+			old.Serial,
+		)
 	}
 	return in.admitKey(cmp.Or(in.Pinned, old.Keys[0].ID()))
 }
@@ -53,7 +73,8 @@ func (in *installation) admit() error {
 // replaces reports whether another node or mirror is installed.
 func (in *installation) replaces() bool {
 	old := in.old
-	return old != nil && (in.Province != old.Province || in.Cluster != old.Cluster || in.Node != old.Node || in.Mirror != old.Mirror)
+	return old != nil &&
+		(in.Province != old.Province || in.Cluster != old.Cluster || in.Node != old.Node || in.Mirror != old.Mirror)
 }
 
 func (in *installation) admitKey(installed trust.KeyID) error {
@@ -61,10 +82,19 @@ func (in *installation) admitKey(installed trust.KeyID) error {
 	case installed.IsZero() || installed == key || in.NewKey:
 		return nil
 	case in.SignedBy(installed):
-		return trust.Refuse(trust.UnknownKey, "the bundle replaces the config key %s by %s; if the province has rotated that key, repeat with --new-key", installed.Short(), key.Short())
+		return trust.Refuse(
+			trust.UnknownKey,
+			"the bundle replaces the config key %s by %s; if the province has rotated that key, repeat with --new-key",
+			installed.Short(), key.Short(),
+		)
 	default:
-		return trust.Refuse(trust.UnknownKey, "the bundle is signed by key %s, but the installed config key is %s; "+
-			"repeat with --new-key only if `hutong province key list` shows the new key", key.Short(), installed.Short())
+		return trust.Refuse(
+			trust.UnknownKey,
+			"the bundle is signed by key %s, but the installed config key is %s; "+
+				"repeat with --new-key only if `hutong province key list` shows the new key",
+			key.Short(),
+			installed.Short(),
+		)
 	}
 }
 
@@ -81,18 +111,31 @@ func (in *installation) admitData() error {
 		audit := was.AuditSettings()
 		for _, path := range []string{was.DataDir, in.DataDir, audit.Dir, audit.Checkpoint} {
 			if occupied(path) {
-				return trust.Refuse(trust.NotReady, "%s still has data of %s; stop the node, move it away, and repeat the command", path, in.old.Name)
+				return trust.Refuse(
+					trust.NotReady,
+					"%s still has data of %s; stop the node, move it away, and repeat the command",
+					path, in.old.Name,
+				)
 			}
 		}
 	}
 	if was.DataDir != in.DataDir && occupied(was.DataDir) {
-		return trust.Refuse(trust.NotReady, "the node's data is in %s; stop the node, move %s* into %s, and repeat the command",
-			was.DataDir, was.DataDir, filepath.Dir(in.DataDir))
+		return trust.Refuse(
+			trust.NotReady,
+			"the node's data is in %s; stop the node, move %s* into %s, and repeat the command",
+			was.DataDir, was.DataDir, filepath.Dir(in.DataDir),
+		)
 	}
 	// The node itself reports a directory whose identity cannot be read.
 	id, err := datadir.ReadIdentity(store.Disk, in.DataDir)
-	if err == nil && (in.Mirror != (id.Node == "") || (!in.Mirror && (id.Node != in.Node || id.Province != in.Province))) {
-		return trust.Refuse(trust.NotPinned, "the bundle is for %s, but %s has the data of another node; install the right bundle, or move the data away", in.Name, in.DataDir)
+	if err == nil &&
+		(in.Mirror != (id.Node == "") || (!in.Mirror && (id.Node != in.Node || id.Province != in.Province))) {
+		return trust.Refuse(
+			trust.NotPinned,
+			"the bundle is for %s, but %s has the data of another node; install the right bundle, or move the data away",
+			in.Name,
+			in.DataDir,
+		)
 	}
 	return nil
 }
@@ -103,13 +146,20 @@ func (in *installation) admitDataHome() error {
 		return nil
 	}
 	if filepath.Dir(in.DataDir) != in.DataHome {
-		return fmt.Errorf("the bundle sets dataDir to %s; leave out --data-dir, or remove dataDir from settings.yaml and pack again", in.DataDir)
+		return fmt.Errorf(
+			"the bundle sets dataDir to %s; leave out --data-dir, or remove dataDir from settings.yaml and pack again",
+			in.DataDir,
+		)
 	}
 	entries, err := os.ReadDir(in.DataHome)
 	for _, e := range entries {
 		name := e.Name()
-		if name != "lost+found" && name != "data" && !strings.HasPrefix(name, "data.") && !strings.HasPrefix(name, "data-") {
-			return fmt.Errorf("%s has other files, such as %s; use --data-dir %s", in.DataHome, name, filepath.Join(in.DataHome, "hutong"))
+		if name != "lost+found" &&
+			name != "data" &&
+			!strings.HasPrefix(name, "data.") &&
+			!strings.HasPrefix(name, "data-") {
+			return fmt.Errorf("%s has other files, such as %s; use --data-dir %s",
+				in.DataHome, name, filepath.Join(in.DataHome, "hutong"))
 		}
 	}
 	if errors.Is(err, fs.ErrNotExist) {

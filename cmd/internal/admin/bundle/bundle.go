@@ -78,8 +78,11 @@ type Bundle struct {
 var fileName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
 func damaged(format string, args ...any) error {
-	return trust.Refuse(trust.Malformed, "the bundle is damaged or incomplete (%s); copy it again, or write it anew with `hutong province pack`",
-		fmt.Sprintf(format, args...))
+	return trust.Refuse(
+		trust.Malformed,
+		"the bundle is damaged or incomplete (%s); copy it again, or write it anew with `hutong province pack`",
+		fmt.Sprintf(format, args...),
+	)
 }
 
 // Open reads the bundle in a file.
@@ -97,7 +100,11 @@ func Read(raw []byte) (*Bundle, error) {
 		}
 		// Only the plain format, because a sparse file of the others expands without bound.
 		_, repeated := b.Files[h.Name]
-		if repeated || h.Format != tar.FormatUSTAR || h.Typeflag != tar.TypeReg || !fileName.MatchString(h.Name) || len(b.Files) == maxFiles {
+		if repeated ||
+			h.Format != tar.FormatUSTAR ||
+			h.Typeflag != tar.TypeReg ||
+			!fileName.MatchString(h.Name) ||
+			len(b.Files) == maxFiles {
 			return nil, damaged("%.100q", h.Name)
 		}
 		if b.Files[h.Name], err = io.ReadAll(archive); err != nil {
@@ -165,7 +172,13 @@ func (b *Bundle) Tar() ([]byte, error) {
 	var out bytes.Buffer
 	archive := tar.NewWriter(&out)
 	for _, name := range slices.Sorted(maps.Keys(b.Files)) {
-		h := &tar.Header{Typeflag: tar.TypeReg, Name: name, Mode: 0o600, Size: int64(len(b.Files[name])), Format: tar.FormatUSTAR}
+		h := &tar.Header{
+			Typeflag: tar.TypeReg,
+			Name:     name,
+			Mode:     0o600,
+			Size:     int64(len(b.Files[name])),
+			Format:   tar.FormatUSTAR,
+		}
 		if err := archive.WriteHeader(h); err != nil {
 			return nil, err
 		}

@@ -16,7 +16,10 @@ import (
 )
 
 func signed(keys ...*sm2sig.PrivateKey) *Bundle {
-	b := &Bundle{Manifest: Manifest{Province: "310000", Name: "node-1"}, Files: map[string][]byte{"node.yaml": []byte("a"), "peer.pem": []byte("b")}}
+	b := &Bundle{
+		Manifest: Manifest{Province: "310000", Name: "node-1"},
+		Files:    map[string][]byte{"node.yaml": []byte("a"), "peer.pem": []byte("b")},
+	}
 	trusttest.Must(0, b.Sign(keys...))
 	return b
 }

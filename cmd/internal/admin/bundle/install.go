@@ -55,9 +55,12 @@ type installation struct {
 	*Bundle
 	Target
 	Installed
-	root *os.Root       // Dir, whose owner may lay links at any time; nothing that root reads or changes through them may lie outside
-	old  *Manifest      // nil for the first installation
-	cfg  *config.Config // the new one
+	// Dir, whose owner may lay links at any time; nothing that root reads or changes through them may lie outside
+	root *os.Root
+	// nil for the first installation
+	old *Manifest
+	// the new one
+	cfg *config.Config
 }
 
 // Install makes b the content of a node's directory, and leaves alone the files there that a node does not read.
@@ -69,7 +72,9 @@ func (b *Bundle) Install(t Target) (done Installed, err error) {
 		return done, err
 	}
 	if keydir.Exists(filepath.Join(t.Dir, "keys")) {
-		return done, errors.New("--dir names a key directory, from which nothing runs; name a directory of the node's own")
+		return done, errors.New(
+			"--dir names a key directory, from which nothing runs; name a directory of the node's own",
+		)
 	}
 	if err := os.MkdirAll(t.Dir, 0o700); err != nil {
 		return done, err
@@ -85,7 +90,9 @@ func (b *Bundle) Install(t Target) (done Installed, err error) {
 	}
 	defer in.root.Close()
 	defer in.root.RemoveAll(stagingDir)
-	for _, step := range []func() error{in.admit, in.stage, in.admitData, in.check, in.keepEdits, in.createDataHome, in.commit} {
+	for _, step := range []func() error{
+		in.admit, in.stage, in.admitData, in.check, in.keepEdits, in.createDataHome, in.commit,
+	} {
 		if err := step(); err != nil {
 			return done, err
 		}
@@ -100,7 +107,10 @@ func (in *installation) path(names ...string) string {
 // read returns the content of a file in Dir. It follows no link.
 func (in *installation) read(name string) ([]byte, error) {
 	if info, err := in.root.Lstat(name); err == nil && (!info.Mode().IsRegular() || info.Size() > keydir.MaxBytes) {
-		return nil, fmt.Errorf("%s is a link or no file of a node; find out who put it there, delete it, and repeat the command", in.path(name))
+		return nil, fmt.Errorf(
+			"%s is a link or no file of a node; find out who put it there, delete it, and repeat the command",
+			in.path(name),
+		)
 	}
 	return in.root.ReadFile(name)
 }
@@ -218,7 +228,9 @@ func (in *installation) give(chown func(string, int, int) error, path string) er
 
 // commit moves the staged files into place. The manifest comes last, so that a repetition compares with the same installed bundle.
 func (in *installation) commit() error {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Files)), func(name string) bool { return name == ManifestFile || name == config.File })
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Files)), func(name string) bool {
+		return name == ManifestFile || name == config.File
+	})
 	names = slices.Insert(names, 0, config.File) // a running node checks a changed CA file against its signature
 	var errs []error
 	for _, name := range names {

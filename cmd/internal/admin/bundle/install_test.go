@@ -30,10 +30,18 @@ var (
 func packed(t *testing.T, change func(*Bundle), signers ...*sm2sig.PrivateKey) *Bundle {
 	t.Helper()
 	text := "province: \"310000\"\nnode: a\ncluster: {members: [{id: a, address: 127.0.0.1:7100}]}\n" +
-		"settingsKey: " + string(trusttest.Must(configKey.Public().MarshalText())) + "\nnationalPin: " + strings.Repeat("ab", 32) + "\n"
+		"settingsKey: " + string(trusttest.Must(configKey.Public().MarshalText())) + "\nnationalPin: " +
+		strings.Repeat("ab", 32) + "\n"
 	b := &Bundle{
-		Manifest: Manifest{Province: "310000", Cluster: trust.Digest{1}, Name: "node-1", Node: "a", National: 2, Serial: 5},
-		Files:    map[string][]byte{config.File: []byte(text), "head-1.pem": []byte("one")},
+		Manifest: Manifest{
+			Province: "310000",
+			Cluster:  trust.Digest{1},
+			Name:     "node-1",
+			Node:     "a",
+			National: 2,
+			Serial:   5,
+		},
+		Files: map[string][]byte{config.File: []byte(text), "head-1.pem": []byte("one")},
 	}
 	if change != nil {
 		change(b)
@@ -128,7 +136,13 @@ func TestUpdateKeepsEditsAndRemovesKeys(t *testing.T) {
 		t.Errorf("Install() = %+v, want head-1.pem removed and node.yaml edited", done)
 	}
 	files := filesOf(at.Dir)
-	for path, want := range map[string]string{"head-1.pem": "", "head-2.pem": "two", "sync.token": "mine", "edited-1/node.yaml": "edited\r\n", "edited-1/head-1.pem": ""} {
+	for path, want := range map[string]string{
+		"head-1.pem":          "",
+		"head-2.pem":          "two",
+		"sync.token":          "mine",
+		"edited-1/node.yaml":  "edited\r\n",
+		"edited-1/head-1.pem": "",
+	} {
 		if got := files[filepath.Join(at.Dir, path)]; got != want {
 			t.Errorf("%s = %q, want %q", path, got, want)
 		}
@@ -147,7 +161,8 @@ func TestInterruptedInstallationIsRepeated(t *testing.T) {
 		b.Files["peer.pem"] = []byte("new")
 	})
 	broken := at
-	broken.Check = func(cfg *config.Config) error { return os.Remove(cfg.Path("peer.pem")) } // its rename, the last but one, fails
+	// its rename, the last but one, fails
+	broken.Check = func(cfg *config.Config) error { return os.Remove(cfg.Path("peer.pem")) }
 	if _, err := next.Install(broken); err == nil {
 		t.Fatal("Install() succeeded without a staged file")
 	}
@@ -191,7 +206,11 @@ func TestDeliberateChanges(t *testing.T) {
 func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
 	at := installedAt(t)
 	done := trusttest.Must(packed(t, func(b *Bundle) {
-		b.Files[config.File] = trusttest.Must(signedfile.Sign(b.Files[config.File], signedfile.Statement{Subject: "node/a", Serial: 5}, configKey))
+		b.Files[config.File] = trusttest.Must(signedfile.Sign(
+			b.Files[config.File],
+			signedfile.Statement{Subject: "node/a", Serial: 5},
+			configKey,
+		))
 	}).Install(at))
 	if want := configKey.Public().ID().String() + ":5:node/a"; done.Pin != want {
 		t.Errorf("Pin = %q, want %q", done.Pin, want)
@@ -207,7 +226,12 @@ func TestSignatureIsSwitchedOnAndOff(t *testing.T) {
 }
 
 func TestLinksAreNotFollowed(t *testing.T) {
-	for name, target := range map[string]string{".lock": "new", config.DataHomeFile: "secret", "head-1.pem": "secret", ManifestFile: "secret"} {
+	for name, target := range map[string]string{
+		".lock":             "new",
+		config.DataHomeFile: "secret",
+		"head-1.pem":        "secret",
+		ManifestFile:        "secret",
+	} {
 		at := installedAt(t)
 		outside := t.TempDir()
 		put(t, "/secret", outside, "secret")

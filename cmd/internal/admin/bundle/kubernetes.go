@@ -96,7 +96,11 @@ func ReadDeployment(text []byte) (*Deployment, error) {
 	m := &Deployment{set: kinds["StatefulSet"][0], services: kinds["Service"]}
 	m.nodes = strings.Fields(m.set.Metadata.Annotations[nodesAnnotation])
 	if n := m.set.Spec.Replicas; n != 3 && n != 5 {
-		return nil, trust.Refuse(trust.NoQuorum, "%d replicas, want 3 or 5: two nodes survive no failure, and four no more than three do", n)
+		return nil, trust.Refuse(
+			trust.NoQuorum,
+			"%d replicas, want 3 or 5: two nodes survive no failure, and four no more than three do",
+			n,
+		)
 	}
 	return m, nil
 }
@@ -107,9 +111,13 @@ func (m *Deployment) pod(node string) string {
 
 // Hosts returns the name of each node's pod in the cluster's network. It returns a refusal unless there is a pod for exactly these nodes.
 func (m *Deployment) Hosts(nodes []string) (hosts []string, err error) {
-	if len(nodes) != m.set.Spec.Replicas || !slices.Equal(slices.Sorted(slices.Values(nodes)), slices.Sorted(slices.Values(m.nodes))) {
-		return nil, trust.Refuse(trust.Malformed, "the StatefulSet has %d replicas and its annotation %s names %v, but the province has the nodes %v",
-			m.set.Spec.Replicas, nodesAnnotation, m.nodes, nodes)
+	if len(nodes) != m.set.Spec.Replicas ||
+		!slices.Equal(slices.Sorted(slices.Values(nodes)), slices.Sorted(slices.Values(m.nodes))) {
+		return nil, trust.Refuse(
+			trust.Malformed,
+			"the StatefulSet has %d replicas and its annotation %s names %v, but the province has the nodes %v",
+			m.set.Spec.Replicas, nodesAnnotation, m.nodes, nodes,
+		)
 	}
 	for _, node := range nodes {
 		hosts = append(hosts, m.pod(node)+"."+m.set.Spec.ServiceName)
@@ -135,7 +143,12 @@ func (m *Deployment) Secrets(bundles []*Bundle) ([]byte, error) {
 			name = m.pod(b.Name)
 		}
 		metadata := map[string]string{"name": name, "namespace": m.set.Metadata.Namespace}
-		secrets = append(secrets, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": b.Files})
+		secrets = append(secrets, map[string]any{
+			"apiVersion": "v1",
+			"kind":       "Secret",
+			"metadata":   metadata,
+			"data":       b.Files,
+		})
 	}
 	return json.MarshalIndent(map[string]any{"apiVersion": "v1", "kind": "List", "items": secrets}, "", " ")
 }
@@ -150,8 +163,15 @@ func (m *Deployment) check(b *Bundle, cfg *config.Config) error {
 		return trust.Refuse(trust.Malformed, "the StatefulSet has no volume for the Secret %s", pod)
 	}
 	for _, file := range []string{protector, cfg.Keys.PassphraseFile} {
-		if file != "" && !slices.ContainsFunc(m.set.Spec.Template.Spec.Containers, func(c container) bool { return c.mounts(file) }) {
-			return trust.Refuse(trust.Malformed, "the pods mount no volume for %s, which the nodes need to open their keys", file)
+		if file != "" &&
+			!slices.ContainsFunc(m.set.Spec.Template.Spec.Containers, func(c container) bool {
+				return c.mounts(file)
+			}) {
+			return trust.Refuse(
+				trust.Malformed,
+				"the pods mount no volume for %s, which the nodes need to open their keys",
+				file,
+			)
 		}
 	}
 	port, _ := strconv.Atoi(portOf(cfg.Federation.Listen))
@@ -160,5 +180,6 @@ func (m *Deployment) check(b *Bundle, cfg *config.Config) error {
 			return nil
 		}
 	}
-	return trust.Refuse(trust.Malformed, "no Service exposes port %d of the pod %s, which other provinces dial", port, pod)
+	return trust.Refuse(trust.Malformed, "no Service exposes port %d of the pod %s, which other provinces dial",
+		port, pod)
 }

@@ -15,7 +15,10 @@ var manifest = string(trusttest.Must(os.ReadFile("../../../../deploy/kubernetes/
 
 // The manifest has no key server, so its pods could never start.
 func TestManifestWithoutKeyServer(t *testing.T) {
-	b := &Bundle{Manifest: Manifest{Name: "node-1"}, Files: map[string][]byte{config.PeerKey: []byte("-----BEGIN HUTONG WRAPPED KEY-----")}}
+	b := &Bundle{
+		Manifest: Manifest{Name: "node-1"},
+		Files:    map[string][]byte{config.PeerKey: []byte("-----BEGIN HUTONG WRAPPED KEY-----")},
+	}
 	cfg := &config.Config{Federation: config.Federation{Listen: "0.0.0.0:7200"}}
 	err := trusttest.Must(ReadDeployment([]byte(manifest))).check(b, cfg)
 	if err == nil || !strings.Contains(err.Error(), config.KeyServerSocket) {

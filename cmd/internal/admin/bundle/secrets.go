@@ -21,7 +21,13 @@ const Rounds = 2048
 // Passphrase derives the passphrase of the nodes' bundles from that of the key directory. Guessing the
 // latter from the former costs as much as guessing it from a key file.
 func Passphrase(directory []byte, cluster trust.Digest) (string, error) {
-	key, err := pbkdf2.Key(sha256.New, string(directory), []byte("hutong/v1/bundle/"+cluster.String()+"/"), sm2sig.Rounds, 16)
+	key, err := pbkdf2.Key(
+		sha256.New,
+		string(directory),
+		[]byte("hutong/v1/bundle/"+cluster.String()+"/"),
+		sm2sig.Rounds,
+		16,
+	)
 	return hex.EncodeToString(key), err
 }
 
@@ -92,7 +98,9 @@ func bindingText(key *sm2sig.PublicKey) string {
 
 // Bind returns the Manifest.Binding for the config key, which must be the same in all calls.
 func (s *Encrypter) Bind(key *sm2sig.PublicKey) (string, error) {
-	binding, err := s.once(ManifestFile, func(to keyfile.Protector) ([]byte, error) { return to.Encrypt(ManifestFile, []byte(bindingText(key))) })
+	binding, err := s.once(ManifestFile, func(to keyfile.Protector) ([]byte, error) {
+		return to.Encrypt(ManifestFile, []byte(bindingText(key)))
+	})
 	return string(binding), err
 }
 
@@ -105,7 +113,8 @@ func (b *Bundle) CheckBinding(protector keyfile.Protector) error {
 	if by == keyfile.InClear {
 		return forged
 	}
-	for name, content := range b.Files { // a forger's own key server must not vouch for keys under the passphrase, or the reverse
+	// a forger's own key server must not vouch for keys under the passphrase, or the reverse
+	for name, content := range b.Files {
 		p := keyfile.ProtectionOf(content)
 		if p != keyfile.InClear && p != by && (by != keyfile.ByKeyServer || !strings.HasPrefix(name, "tlcp-api-")) {
 			return forged

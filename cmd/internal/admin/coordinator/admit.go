@@ -95,9 +95,17 @@ func admissible(r *province.Request, old *national.Province, t Terms) error {
 	if old == nil || t.Replacing {
 		return nil
 	}
-	for what, keys := range map[string][2][]national.Key{"list": {old.ListKeys, r.ListKeys}, "head": {old.HeadKeys, r.HeadKeys}} {
+	for what, keys := range map[string][2][]national.Key{
+		"list": {old.ListKeys, r.ListKeys},
+		"head": {old.HeadKeys, r.HeadKeys},
+	} {
 		if !province.SharesKey(keys[0], keys[1]) {
-			return trust.Refuse(trust.WrongSuccession, "the request of %s keeps none of its %s keys, so their signatures would stop counting immediately; keep one until the new key has signed, or add --replace-keys", r.Code, what)
+			return trust.Refuse(
+				trust.WrongSuccession,
+				"the request of %s keeps none of its %s keys, so their signatures would stop counting immediately; keep one until the new key has signed, or add --replace-keys",
+				r.Code,
+				what,
+			)
 		}
 	}
 	return nil
@@ -130,7 +138,9 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 		e.Authorities = t.Authorities
 	}
 	if t.RSA != nil {
-		e.Algorithms = slices.DeleteFunc(slices.Clone(e.Algorithms), func(a string) bool { return a == string(certs.RS256) })
+		e.Algorithms = slices.DeleteFunc(slices.Clone(e.Algorithms), func(a string) bool {
+			return a == string(certs.RS256)
+		})
 		if *t.RSA {
 			e.Algorithms = append(e.Algorithms, string(certs.RS256))
 		}
@@ -139,7 +149,12 @@ func entryOf(r *province.Request, old *national.Province, t Terms) national.Prov
 }
 
 // caCertificate returns the certificate of the province's CA key: held, unless the key or the root has changed or it is due.
-func (c *Coordinator) caCertificate(r *province.Request, held []byte, protector keyfile.Protector, since, now trust.Time) ([]byte, error) {
+func (c *Coordinator) caCertificate(
+	r *province.Request,
+	held []byte,
+	protector keyfile.Protector,
+	since, now trust.Time,
+) ([]byte, error) {
 	ca, err := certs.Parse(held)
 	if err == nil && bytes.Equal(ca.RawSPKI, r.CAKey.Bytes()) && ca.Issuer() == c.root.Subject() && !due(ca, now) {
 		return held, nil

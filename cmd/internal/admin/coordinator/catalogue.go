@@ -19,8 +19,12 @@ func (c *Coordinator) PutTypes(entries []national.CredentialType, now trust.Time
 	}
 	draft := c.Draft
 	draft.Catalogue = slices.Concat(entries, c.Draft.Catalogue)
-	slices.SortStableFunc(draft.Catalogue, func(a, b national.CredentialType) int { return cmp.Compare(a.Code, b.Code) })
-	draft.Catalogue = slices.CompactFunc(draft.Catalogue, func(a, b national.CredentialType) bool { return a.Code == b.Code })
+	slices.SortStableFunc(draft.Catalogue, func(a, b national.CredentialType) int {
+		return cmp.Compare(a.Code, b.Code)
+	})
+	draft.Catalogue = slices.CompactFunc(draft.Catalogue, func(a, b national.CredentialType) bool {
+		return a.Code == b.Code
+	})
 	return c.saveDraft(draft, now)
 }
 
@@ -41,11 +45,26 @@ func (c *Coordinator) RemoveType(code string, now trust.Time) error {
 
 // typeColumns have the Chinese names of GB/T 36902, where it has the column.
 var typeColumns = []sheet.Column{
-	{EN: "code", ZH: "证照类型代码"}, {EN: "name", ZH: "证照类型名称"}, {EN: "defined-by", ZH: "证照定义机构"},
-	{EN: "name-en", ZH: "英文名称", Optional: true}, {EN: "sensitive", ZH: "敏感", Optional: true}, {EN: "nationwide", ZH: "全国互认", Optional: true},
+	{EN: "code", ZH: "证照类型代码"},
+	{EN: "name", ZH: "证照类型名称"},
+	{EN: "defined-by", ZH: "证照定义机构"},
+	{EN: "name-en", ZH: "英文名称", Optional: true},
+	{EN: "sensitive", ZH: "敏感", Optional: true},
+	{EN: "nationwide", ZH: "全国互认", Optional: true},
 }
 
-var yesOrNo = map[string]bool{"yes": true, "y": true, "true": true, "1": true, "是": true, "no": false, "n": false, "false": false, "0": false, "否": false}
+var yesOrNo = map[string]bool{
+	"yes":   true,
+	"y":     true,
+	"true":  true,
+	"1":     true,
+	"是":     true,
+	"no":    false,
+	"n":     false,
+	"false": false,
+	"0":     false,
+	"否":     false,
+}
 
 // maxFaults is the number of faulty rows that ReadTypes reports.
 const maxFaults = 10
@@ -102,7 +121,10 @@ func typeOfRow(row sheet.Row, known national.Catalogue) (national.CredentialType
 		}
 	}
 	if strings.Contains(t.NameZH+t.DefinedBy, "??") {
-		return t, fmt.Errorf("column name: the spreadsheet program has changed it to %.40q; type it again and save as CSV UTF-8", t.NameZH)
+		return t, fmt.Errorf(
+			"column name: the spreadsheet program has changed it to %.40q; type it again and save as CSV UTF-8",
+			t.NameZH,
+		)
 	}
 	return t, t.Check()
 }

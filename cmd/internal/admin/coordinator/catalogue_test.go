@@ -20,7 +20,11 @@ func TestReadTypes(t *testing.T) {
 		{Code: "T1", NameZH: "示例甲证", NameEN: "Example", DefinedBy: "示例部", Sensitive: true},
 		{Code: "T2", NameZH: "示例乙证", DefinedBy: "示例部", Sensitive: true},
 	}
-	for _, file := range []string{typesCSV, "\ufeff" + typesCSV, trusttest.Must(simplifiedchinese.GBK.NewEncoder().String(typesCSV))} {
+	for _, file := range []string{
+		typesCSV,
+		"\ufeff" + typesCSV,
+		trusttest.Must(simplifiedchinese.GBK.NewEncoder().String(typesCSV)),
+	} {
 		if got, err := coordinator.ReadTypes([]byte(file), known); err != nil || !slices.Equal(got, want) {
 			t.Errorf("ReadTypes(%q) = %v, %v, want %v", file, got, err, want)
 		}

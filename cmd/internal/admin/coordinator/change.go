@@ -28,8 +28,13 @@ func (c *Coordinator) Change(code trust.Province, change Change, now trust.Time)
 		return nil, fmt.Errorf("changing %s: it is already %s, since %s", code, old.Status, old.Since)
 	case change.Status == national.Withdrawn && change.LastHead == nil:
 		return nil, errors.New("withdrawing a province: its last head is required")
-	case change.Status == national.Withdrawn && (c.published(code) == nil || c.published(code).Status != national.Suspended):
-		return nil, trust.Refuse(trust.NotReady, "%s is still signing heads: suspend it and publish that list, then withdraw it", code)
+	case change.Status == national.Withdrawn &&
+		(c.published(code) == nil || c.published(code).Status != national.Suspended):
+		return nil, trust.Refuse(
+			trust.NotReady,
+			"%s is still signing heads: suspend it and publish that list, then withdraw it",
+			code,
+		)
 	}
 	e := change.applyTo(*old, now)
 	return &e, c.saveDraft(c.Draft.with(e), now)
@@ -49,7 +54,11 @@ func (c Change) applyTo(e national.Province, now trust.Time) national.Province {
 // trust list. A second call before publication changes the state but not the epoch number.
 //
 // Refusals: Contradiction or Malformed (an impossible state), WrongSuccession (a withdrawn province).
-func (c *Coordinator) NewEpoch(code trust.Province, state national.LogState, now trust.Time) (*national.Province, error) {
+func (c *Coordinator) NewEpoch(
+	code trust.Province,
+	state national.LogState,
+	now trust.Time,
+) (*national.Province, error) {
 	old, err := c.changeable(code)
 	if err != nil {
 		return nil, err
@@ -74,7 +83,8 @@ func (c *Coordinator) RaiseFormat(version int, behind []trust.Province, now trus
 		return err
 	}
 	if c.Last() != nil && version <= c.Last().Policy.FormatVersion {
-		return trust.Refuse(trust.Rollback, "format version %d, the published list has %d", version, c.Last().Policy.FormatVersion)
+		return trust.Refuse(trust.Rollback, "format version %d, the published list has %d",
+			version, c.Last().Policy.FormatVersion)
 	}
 	draft := c.Draft
 	draft.Policy.FormatVersion = version
@@ -92,7 +102,8 @@ func (c *Coordinator) changeable(code trust.Province) (*national.Province, error
 	case e == nil:
 		return nil, trust.Refuse(trust.UnknownProvince, "%s is not in the list; admit it first", code)
 	case e.Status == national.Withdrawn:
-		return nil, trust.Refuse(trust.WrongSuccession, "%s was withdrawn at %s, and a withdrawal is permanent", code, e.Since)
+		return nil, trust.Refuse(trust.WrongSuccession, "%s was withdrawn at %s, and a withdrawal is permanent",
+			code, e.Since)
 	}
 	return e, nil
 }

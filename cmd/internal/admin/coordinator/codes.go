@@ -19,7 +19,11 @@ func (c *Coordinator) GrantStart(code trust.Province, g pattern.Grant, shared bo
 	}
 	drafted := national.List{Provinces: c.Draft.Provinces, OutsideCodes: c.Draft.OutsideCodes}
 	if rivals := drafted.Overlapping(code, g.Start); len(rivals) > 0 && g.Start != "" && !shared {
-		return trust.Refuse(trust.OverClaim, "the start overlaps one of %s, whose codes %s could be sent; if both really use it, add --shared", rivals[0], code)
+		return trust.Refuse(
+			trust.OverClaim,
+			"the start overlaps one of %s, whose codes %s could be sent; if both really use it, add --shared",
+			rivals[0], code,
+		)
 	}
 	e := *old
 	e.CodeStarts = append(withoutStart(e.CodeStarts, g.Start), g)
@@ -59,7 +63,9 @@ func (c *Coordinator) AddOutsideCode(o pattern.Outside, now trust.Time) error {
 	}
 	draft := c.Draft
 	draft.OutsideCodes = append(withoutCode(draft.OutsideCodes, o.Pattern.ID), o)
-	slices.SortFunc(draft.OutsideCodes, func(a, b pattern.Outside) int { return cmp.Compare(a.Pattern.ID, b.Pattern.ID) })
+	slices.SortFunc(draft.OutsideCodes, func(a, b pattern.Outside) int {
+		return cmp.Compare(a.Pattern.ID, b.Pattern.ID)
+	})
 	return c.saveDraft(draft, now)
 }
 

@@ -23,7 +23,8 @@ func (c *Coordinator) Compromised(last *head.Document, reason string, now trust.
 	if err := CheckPastHead(last, c.Last(), c.List); err != nil {
 		return nil, err
 	}
-	e := Emergency{Reason: reason, LastHead: last}.applyTo(*c.entry(last.Province), now) // the draft has every province that was published
+	// the draft has every province that was published
+	e := Emergency{Reason: reason, LastHead: last}.applyTo(*c.entry(last.Province), now)
 	return &e, c.saveSuccessor(c.Draft.with(e), now)
 }
 
@@ -96,7 +97,8 @@ func CheckPastHead(h *head.Document, newest *national.Document, lists Lists) err
 	}
 	entry, listed := n.Province(h.Province)
 	if !listed || n.Digest != h.NationalList.Digest {
-		return trust.Refuse(trust.DigestMismatch, "head %d of %s names a national list that was not published here", h.Sequence, h.Province)
+		return trust.Refuse(trust.DigestMismatch, "head %d of %s names a national list that was not published here",
+			h.Sequence, h.Province)
 	}
 	return h.CheckSigned(entry)
 }

@@ -67,7 +67,8 @@ type Draft struct {
 	RevokedCertificates []national.RootCRL `json:"revokedCertificates,omitzero"`
 	OutsideCodes        []pattern.Outside  `json:"outsideCodes,omitzero"`
 	Catalogue           national.Catalogue `json:"catalogue,omitzero"`
-	Extensions          trust.Extensions   `json:"extensions,omitzero"` // no command sets them; they are kept from the list before
+	// no command sets them; they are kept from the list before
+	Extensions trust.Extensions `json:"extensions,omitzero"`
 	// Behind lists the provinces that could not read Policy.FormatVersion when it was raised. The preview shows them.
 	Behind []trust.Province `json:"behind,omitzero"`
 }
@@ -90,7 +91,10 @@ func Create(dir string, protector keyfile.Protector, o Options, now trust.Time) 
 		o.Threshold = 2
 	}
 	if n := o.Keys + len(o.Signers); o.Keys < 0 || o.Threshold < 1 || o.Threshold > n || n > 9 {
-		return nil, fmt.Errorf("creating a coordinator: threshold %d of %d keys, want at most 9 keys and a threshold they can reach", o.Threshold, n)
+		return nil, fmt.Errorf(
+			"creating a coordinator: threshold %d of %d keys, want at most 9 keys and a threshold they can reach",
+			o.Threshold, n,
+		)
 	}
 	if err := checkDistinct(o.Signers); err != nil {
 		return nil, err
@@ -117,9 +121,13 @@ func makeDirectory(dir string, ownRoot bool) error {
 		return fmt.Errorf("creating directory %s: %w", dir, keydir.ErrNotEmpty)
 	}
 	if ownRoot && has(rootCertificate) && !has(rootKey) {
-		return fmt.Errorf("%s exists; to found the federation on it, name it with --root", filepath.Join(dir, rootCertificate))
+		return fmt.Errorf("%s exists; to found the federation on it, name it with --root",
+			filepath.Join(dir, rootCertificate))
 	}
-	return errors.Join(os.MkdirAll(filepath.Join(dir, "keys"), 0o700), os.MkdirAll(filepath.Join(dir, "published"), 0o700))
+	return errors.Join(
+		os.MkdirAll(filepath.Join(dir, "keys"), 0o700),
+		os.MkdirAll(filepath.Join(dir, "published"), 0o700),
+	)
 }
 
 // keyAt generates the key at path, unless an interrupted command has done so.
@@ -183,7 +191,8 @@ func (c *Coordinator) load() (err error) {
 		if err != nil {
 			return err
 		}
-		if strings.Contains(chain[0].CommonName(), national.TrialRootName) { // otherwise it is an existing root, and an input of Create
+		// otherwise it is an existing root, and an input of Create
+		if strings.Contains(chain[0].CommonName(), national.TrialRootName) {
 			c.root = chain[0]
 		}
 	}
@@ -198,7 +207,9 @@ func (c *Coordinator) load() (err error) {
 		Signing: func(keyFile string, signed []byte) error {
 			return signer.Note(keyFile, signed, func(d trust.Digest) bool { return c.AllDiscarded || c.Discarded(d) })
 		},
-		Review: func(d *national.Document, _ trust.Time) *signing.Preview { return review(c.Last(), d, c.Draft.Behind) },
+		Review: func(d *national.Document, _ trust.Time) *signing.Preview {
+			return review(c.Last(), d, c.Draft.Behind)
+		},
 	})
 	return err
 }

@@ -100,7 +100,9 @@ func TestFirstList(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool { return strings.HasPrefix(s, "310000 joins") }) {
+	if !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool {
+		return strings.HasPrefix(s, "310000 joins")
+	}) {
 		t.Errorf("Preview().Changes = %q, want a line that 310000 joins", preview.Changes)
 	}
 	s := sign(t, c, 1, now)
@@ -182,7 +184,10 @@ func TestSuccession(t *testing.T) {
 		t.Fatal(err)
 	}
 	chain, err := c.Chain(1, trusttest.Must(c.ToPublish()))
-	if err != nil || len(chain) != 2 || string(chain[0]) != string(first.Raw) || string(chain[1]) != string(second.Raw) {
+	if err != nil ||
+		len(chain) != 2 ||
+		string(chain[0]) != string(first.Raw) ||
+		string(chain[1]) != string(second.Raw) {
 		t.Errorf("Chain(1) = %d lists, %v, want both as published", len(chain), err)
 	}
 }
@@ -242,7 +247,9 @@ func TestAdmitAgainKeepsThePast(t *testing.T) {
 	raw := request(t, "310000")
 	first := admit(t, c, raw, "a*")
 	sameKey := admit(t, c, raw)
-	if !sameKey.Replaced || string(sameKey.Entry.CACertificate) != string(first.Entry.CACertificate) || sameKey.Entry.Types[0] != "a*" {
+	if !sameKey.Replaced ||
+		string(sameKey.Entry.CACertificate) != string(first.Entry.CACertificate) ||
+		sameKey.Entry.Types[0] != "a*" {
 		t.Errorf("Admit(same request) = %+v, want the certificate and the types that were there", sameKey)
 	}
 	replacement := request(t, "310000")
@@ -253,7 +260,8 @@ func TestAdmitAgainKeepsThePast(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if string(other.Entry.CACertificate) == string(first.Entry.CACertificate) || other.Entry.Since != first.Entry.Since {
+	if string(other.Entry.CACertificate) == string(first.Entry.CACertificate) ||
+		other.Entry.Since != first.Entry.Since {
 		t.Errorf("Admit(other keys) = %+v, want a new certificate and the same since", other)
 	}
 }

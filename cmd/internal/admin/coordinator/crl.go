@@ -39,7 +39,8 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 	case crl.ThisUpdate > now+trust.Time(n.Policy.Skew):
 		return nil, trust.Refuse(trust.FromFuture, "the CRL's thisUpdate %s is later than %s", crl.ThisUpdate, now)
 	case crl.Len > national.MaxRevocations:
-		return nil, trust.Refuse(trust.TooLarge, "the CRL has %d entries; the national list holds at most %d", crl.Len, national.MaxRevocations)
+		return nil, trust.Refuse(trust.TooLarge, "the CRL has %d entries; the national list holds at most %d",
+			crl.Len, national.MaxRevocations)
 	}
 	draft := c.Draft
 	series := trust.Digest(statuslog.CRLSubject(root, crl.Part))
@@ -49,18 +50,26 @@ func (c *Coordinator) ImportCRL(crl *certs.CRL, now trust.Time) (*CRLImport, err
 		return nil, trust.Refuse(trust.Contradiction, "this is a delta CRL; import the root's complete CRL first")
 	} else if at < 0 {
 		at = len(draft.RevokedCertificates)
-		draft.RevokedCertificates = append(draft.RevokedCertificates, national.RootCRL{Issuer: root.RawSubject, Series: series})
+		draft.RevokedCertificates = append(draft.RevokedCertificates, national.RootCRL{
+			Issuer: root.RawSubject,
+			Series: series,
+		})
 	}
 	held := &draft.RevokedCertificates[at]
 	if crl.ThisUpdate < held.ThisUpdate {
-		return nil, trust.Refuse(trust.Rollback, "the CRL is of %s, and the draft has a newer one of %s", crl.ThisUpdate, held.ThisUpdate)
+		return nil, trust.Refuse(trust.Rollback, "the CRL is of %s, and the draft has a newer one of %s",
+			crl.ThisUpdate, held.ThisUpdate)
 	}
 	return merge(held, crl), c.saveDraft(draft, now)
 }
 
 // rootOf returns the root that has signed crl.
 func rootOf(crl *certs.CRL, roots []*certs.Certificate) (*certs.Certificate, error) {
-	why := error(trust.Refuse(trust.UnknownKey, "the CRL's issuer %q is not a root of the draft; the CRLs of other CAs are for the provinces", crl.IssuerText))
+	why := error(trust.Refuse(
+		trust.UnknownKey,
+		"the CRL's issuer %q is not a root of the draft; the CRLs of other CAs are for the provinces",
+		crl.IssuerText,
+	))
 	for _, root := range roots {
 		if root.Subject() != crl.Issuer() {
 			continue
@@ -103,6 +112,8 @@ func merge(held *national.RootCRL, crl *certs.CRL) *CRLImport {
 		}
 	}
 	held.ThisUpdate = crl.ThisUpdate
-	held.Entries = slices.SortedFunc(maps.Values(listed), func(a, b national.Revocation) int { return cmp.Compare(a.Serial, b.Serial) })
+	held.Entries = slices.SortedFunc(maps.Values(listed), func(a, b national.Revocation) int {
+		return cmp.Compare(a.Serial, b.Serial)
+	})
 	return done
 }

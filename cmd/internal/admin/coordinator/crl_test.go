@@ -20,23 +20,40 @@ const hour = 3600
 func newRoot() *trusttest.CA { return trusttest.NewWorld(trusttest.Config{Time: now}).Root }
 
 func crlOf(root *trusttest.CA, made trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
-	return trusttest.Must(certs.ParseCRL(root.CRL(certs.CRLTemplate{Number: new(big.Int), ThisUpdate: made, NextUpdate: made + 1, Entries: entries})))
+	return trusttest.Must(certs.ParseCRL(root.CRL(certs.CRLTemplate{
+		Number:     new(big.Int),
+		ThisUpdate: made,
+		NextUpdate: made + 1,
+		Entries:    entries,
+	})))
 }
 
 func TestImportCRL(t *testing.T) {
 	root := newRoot()
 	dir := filepath.Join(t.TempDir(), "national")
-	c := trusttest.Must(coordinator.Create(dir, protector, coordinator.Options{Operator: "协调方", Roots: []*certs.Certificate{root.Certificate}}, now))
+	c := trusttest.Must(coordinator.Create(dir, protector, coordinator.Options{
+		Operator: "协调方",
+		Roots:    []*certs.Certificate{root.Certificate},
+	}, now))
 	entry := func(serial byte, reason certs.Reason, hoursAgo trust.Time) certs.RevokedEntry {
 		return certs.RevokedEntry{SerialDER: []byte{2, 1, serial}, Reason: reason, Revoked: now - hoursAgo*hour}
 	}
 	held := func(serial string, reason certs.Reason, hoursAgo trust.Time) national.Revocation {
 		return national.Revocation{Serial: serial, Reason: reason, Since: now - hoursAgo*hour}
 	}
-	first := []national.Revocation{held("01", certs.Superseded, 20), held("02", certs.CertificateHold, 20), held("03", certs.CertificateHold, 20)}
+	first := []national.Revocation{
+		held("01", certs.Superseded, 20),
+		held("02", certs.CertificateHold, 20),
+		held("03", certs.CertificateHold, 20),
+	}
 	last := []national.Revocation{held("01", certs.CACompromise, 30), held("03", certs.Superseded, 10)}
 	delta := func(made trust.Time, entries ...certs.RevokedEntry) *certs.CRL {
-		return trusttest.Must(certs.ParseCRL(root.CRL(certs.CRLTemplate{Base: new(big.Int), ThisUpdate: made, NextUpdate: made + 1, Entries: entries})))
+		return trusttest.Must(certs.ParseCRL(root.CRL(certs.CRLTemplate{
+			Base:       new(big.Int),
+			ThisUpdate: made,
+			NextUpdate: made + 1,
+			Entries:    entries,
+		})))
 	}
 	if _, err := c.ImportCRL(delta(now), now); codeOf(err) != trust.Contradiction {
 		t.Errorf("ImportCRL(a delta before any complete CRL) = %v, want %s", err, trust.Contradiction)
@@ -50,15 +67,45 @@ func TestImportCRL(t *testing.T) {
 		done    coordinator.CRLImport
 		want    []national.Revocation
 	}{
-		{"expired", crlOf(root, now-9*hour, entry(3, certs.CertificateHold, 20), entry(2, certs.CertificateHold, 20), entry(1, certs.Superseded, 20)), "", coordinator.CRLImport{New: 3}, first},
+		{
+			"expired",
+			crlOf(
+				root,
+				now-9*hour,
+				entry(3, certs.CertificateHold, 20),
+				entry(2, certs.CertificateHold, 20),
+				entry(1, certs.Superseded, 20),
+			),
+			"",
+			coordinator.CRLImport{New: 3},
+			first,
+		},
 		{"older", crlOf(root, now-10*hour), trust.Rollback, coordinator.CRLImport{}, first},
 		{"as old, and empty", crlOf(root, now-9*hour), "", coordinator.CRLImport{Kept: 3}, first},
 		{"of a namesake", crlOf(newRoot(), now), trust.BadSignature, coordinator.CRLImport{}, first},
 		{"of a CA below", crlOf(root.Subordinate("CA"), now), trust.UnknownKey, coordinator.CRLImport{}, first},
 		{"from the future", crlOf(root, now+hour), trust.FromFuture, coordinator.CRLImport{}, first},
-		{"a delta", delta(now-9*hour+1, entry(2, certs.RemoveFromCRL, 10), entry(3, certs.Superseded, 10)), "", coordinator.CRLImport{Changed: 1, Kept: 2}, append(first[:2:2], last[1])},
-		{"worse, and without a hold", crlOf(root, now-8*hour, stolen, entry(3, certs.Superseded, 10)), "", coordinator.CRLImport{Changed: 1, Lifted: 1}, last},
-		{"milder", crlOf(root, now-7*hour, entry(1, certs.Superseded, 8), entry(3, certs.CertificateHold, 40)), "", coordinator.CRLImport{Kept: 2}, last},
+		{
+			"a delta",
+			delta(now-9*hour+1, entry(2, certs.RemoveFromCRL, 10), entry(3, certs.Superseded, 10)),
+			"",
+			coordinator.CRLImport{Changed: 1, Kept: 2},
+			append(first[:2:2], last[1]),
+		},
+		{
+			"worse, and without a hold",
+			crlOf(root, now-8*hour, stolen, entry(3, certs.Superseded, 10)),
+			"",
+			coordinator.CRLImport{Changed: 1, Lifted: 1},
+			last,
+		},
+		{
+			"milder",
+			crlOf(root, now-7*hour, entry(1, certs.Superseded, 8), entry(3, certs.CertificateHold, 40)),
+			"",
+			coordinator.CRLImport{Kept: 2},
+			last,
+		},
 		{"empty", crlOf(root, now-6*hour), "", coordinator.CRLImport{Kept: 2}, last},
 	} {
 		done, err := c.ImportCRL(step.crl, now)

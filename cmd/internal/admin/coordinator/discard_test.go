@@ -101,7 +101,9 @@ func TestDiscardDraft(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return slices.DeleteFunc(trusttest.English(p.Changes), func(s string) bool { return strings.HasPrefix(s, "sequence: ") })
+		return slices.DeleteFunc(trusttest.English(p.Changes), func(s string) bool {
+			return strings.HasPrefix(s, "sequence: ")
+		})
 	}
 
 	mistakes()
@@ -147,6 +149,7 @@ func TestDiscardDraftBeforeTheFirstList(t *testing.T) {
 	c, _ := create(t)
 	admit(t, c, request(t, "310000"))
 	if err := c.DiscardDraft(now); err != nil || len(c.Draft.Provinces) > 0 || len(c.Draft.Keys) != 3 {
-		t.Errorf("DiscardDraft() = %v, with %d provinces and %d keys; want none and the 3 keys", err, len(c.Draft.Provinces), len(c.Draft.Keys))
+		t.Errorf("DiscardDraft() = %v, with %d provinces and %d keys; want none and the 3 keys",
+			err, len(c.Draft.Provinces), len(c.Draft.Keys))
 	}
 }

@@ -138,8 +138,11 @@ func (c *Coordinator) Take(d *national.Document) (dropped []phrase.Text, _ error
 	case !c.Discarded(d.Digest) && c.checkComplete(d) == nil:
 		return c.Follow(d)
 	}
-	return nil, trust.Refuse(trust.Contradiction, "the copy is another list, with digest %s, or the draft has changed since; have the signers sign %s",
-		d.Digest.Short(), c.NewestFile())
+	return nil, trust.Refuse(
+		trust.Contradiction,
+		"the copy is another list, with digest %s, or the draft has changed since; have the signers sign %s",
+		d.Digest.Short(), c.NewestFile(),
+	)
 }
 
 // freezeAs offers the draft with the dates of its copy d, and freezes it if d has a valid signature.
@@ -185,7 +188,10 @@ func (c *Coordinator) TakeBack() (notes []phrase.Text, _ error) {
 		}
 	}
 	renamed := filepath.Join(c.dir, keydir.UnusedName(c.dir, "refused-%d.json", 1))
-	return []phrase.Text{phrase.New("%s was not the list that this directory expects, and is renamed to %s", c.NewestFile(), renamed)},
+	return []phrase.Text{
+			phrase.New("%s was not the list that this directory expects, and is renamed to %s",
+				c.NewestFile(), renamed),
+		},
 		os.Rename(c.NewestFile(), renamed)
 }
 

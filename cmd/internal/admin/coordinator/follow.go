@@ -35,7 +35,11 @@ func (c *Coordinator) checkComplete(d *national.Document) error {
 		return d.CheckFollows(c.Last())
 	}
 	if p, err := quorumOf(c.Draft).Count(header(d)); err != nil || !p.Complete || d.Sequence != 1 {
-		return trust.Refuse(trust.NotPinned, "national list %d with digest %s is not the first list of this coordinator; ask another node", d.Sequence, d.Digest.Short())
+		return trust.Refuse(
+			trust.NotPinned,
+			"national list %d with digest %s is not the first list of this coordinator; ask another node",
+			d.Sequence, d.Digest.Short(),
+		)
 	}
 	return d.CheckPinned(d.Digest)
 }
@@ -95,7 +99,10 @@ func take[T any](m *overrides, name string, own *T, was, is T) {
 		return
 	}
 	if !same(*own, was) && !same(*own, is) {
-		m.dropped = append(m.dropped, phrase.New("national list %d has changed %s; the draft's own change of it is dropped", m.number, name))
+		m.dropped = append(
+			m.dropped,
+			phrase.New("national list %d has changed %s; the draft's own change of it is dropped", m.number, name),
+		)
 	}
 	*own = is
 }

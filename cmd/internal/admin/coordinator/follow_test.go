@@ -32,20 +32,32 @@ func TestFollowKeepsOtherChanges(t *testing.T) {
 	}
 	trusttest.Must(c.Freeze(now, signing.DefaultDays))
 
-	d := trusttest.Must(coordinator.Emergency{Province: "310000", Reason: "theft"}.After(c.Last(), now+1, signing.DefaultDays))
+	d := trusttest.Must(coordinator.Emergency{
+		Province: "310000",
+		Reason:   "theft",
+	}.After(c.Last(), now+1, signing.DefaultDays))
 	for i := range 2 {
 		if _, err := c.Follow(d); err == nil {
 			t.Fatalf("Follow() accepts a list with %d signatures", i)
 		}
-		d = trusttest.Must(national.Read(trusttest.Must(signing.AddSignature(d.Raw, trusttest.Must(keyfile.LoadSM2(c.KeyFile(i), protector))))))
+		d = trusttest.Must(
+			national.Read(
+				trusttest.Must(signing.AddSignature(d.Raw, trusttest.Must(keyfile.LoadSM2(c.KeyFile(i), protector)))),
+			),
+		)
 	}
 	if dropped, err := c.Follow(d); err != nil || len(dropped) != 1 {
 		t.Fatalf("Follow() = %v, %v, want one dropped change", dropped, err)
 	}
 	next := trusttest.Must(trusttest.Must(coordinator.Load(dir)).Next(now+2, signing.DefaultDays))
 	p := next.Provinces[0]
-	if next.Previous != d.Digest || p.Status != national.Suspended || p.Types[0] != "*" || len(next.Provinces) != 2 || next.Policy.Skew != 7 {
-		t.Errorf("the next list changes %v, want the admission and the policy, after the emergency", national.Diff(&d.List, &next.List))
+	if next.Previous != d.Digest ||
+		p.Status != national.Suspended ||
+		p.Types[0] != "*" ||
+		len(next.Provinces) != 2 ||
+		next.Policy.Skew != 7 {
+		t.Errorf("the next list changes %v, want the admission and the policy, after the emergency",
+			national.Diff(&d.List, &next.List))
 	}
 	again, err := (coordinator.Emergency{Province: "310000", Reason: "again"}).After(d, now+2, 1)
 	if again != nil || err != nil {
@@ -63,7 +75,10 @@ func TestExtensionsAreKept(t *testing.T) {
 	trusttest.Must(c.Follow(trusttest.Must(national.Read(trusttest.Must(l.Sign(key(0), key(1)))))))
 	c = trusttest.Must(coordinator.Load(dir))
 	built := map[string]*national.Document{"next": trusttest.Must(c.Next(now+1, signing.DefaultDays))}
-	built["emergency"] = trusttest.Must(coordinator.Emergency{Province: "310000", Reason: "theft"}.After(c.Last(), now+1, signing.DefaultDays))
+	built["emergency"] = trusttest.Must(coordinator.Emergency{
+		Province: "310000",
+		Reason:   "theft",
+	}.After(c.Last(), now+1, signing.DefaultDays))
 	if err := c.DiscardDraft(now + 1); err != nil {
 		t.Fatal(err)
 	}
@@ -82,6 +97,7 @@ func TestReplaceRoot(t *testing.T) {
 	root := trusttest.Must(c.ReplaceRoot(protector, now))
 	ca := trusttest.Must(certs.Parse(admit(t, c, shanghai).Entry.CACertificate))
 	if err := ca.CheckSignatureFrom(root); err != nil || len(c.Draft.Roots) != 2 {
-		t.Errorf("the new root has not issued the CA certificate (%v), or the draft has %d roots, want 2", err, len(c.Draft.Roots))
+		t.Errorf("the new root has not issued the CA certificate (%v), or the draft has %d roots, want 2",
+			err, len(c.Draft.Roots))
 	}
 }

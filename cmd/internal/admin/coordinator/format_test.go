@@ -26,7 +26,8 @@ func TestRaiseFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 	said := strings.Join(trusttest.English(p.Changes), "\n")
-	if !strings.Contains(said, "policy format version") || !strings.Contains(said, "330000: NOT ALL OF ITS NODES AND MIRRORS READ format version 2") {
+	if !strings.Contains(said, "policy format version") ||
+		!strings.Contains(said, "330000: NOT ALL OF ITS NODES AND MIRRORS READ format version 2") {
 		t.Errorf("Preview() shows %q, want the new version and who does not read it", said)
 	}
 	if s := sign(t, c, 2, now+1); !s.Complete {

@@ -18,7 +18,10 @@ const retireAfter = 7 * day
 // retiredKeys returns the retired head keys of the entry next, which replaces old in the draft, and the ids for Admission.Retired. A key is
 // retired only if it was published, and if nothing points to a theft. Its Until stays zero until a list has it; see Draft.dated.
 // Refusal: UnknownKey (t.Stolen).
-func (c *Coordinator) retiredKeys(old, next *national.Province, t Terms) (keys []national.RetiredKey, named []trust.KeyID, _ error) {
+func (c *Coordinator) retiredKeys(
+	old, next *national.Province,
+	t Terms,
+) (keys []national.RetiredKey, named []trust.KeyID, _ error) {
 	var left []national.Key // the keys that t.Stolen may name
 	if old != nil {
 		published := c.published(old.Code)

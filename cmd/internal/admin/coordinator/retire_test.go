@@ -92,7 +92,11 @@ func TestRetiredHeadKeys(t *testing.T) {
 		NationalList: head.NationalRef{Sequence: last.Sequence, Digest: last.Digest},
 	}
 	key := trusttest.Must(keyfile.LoadSM2(filepath.Join(dir, "keys/head-2.pem"), protector))
-	m := coordinator.Emergency{Province: "310000", Reason: "theft", LastHead: trusttest.Must(head.Read(trusttest.Must(h.Sign(key))))}
+	m := coordinator.Emergency{
+		Province: "310000",
+		Reason:   "theft",
+		LastHead: trusttest.Must(head.Read(trusttest.Must(h.Sign(key)))),
+	}
 	d := trusttest.Must(m.After(last, at, signing.DefaultDays))
 	if got := d.Provinces[0].RetiredHeadKeys; got != nil || !m.Is(&draft.Draft{Document: d, Before: last}) {
 		t.Errorf("the emergency retires %v or is not recognized, want no key", got)
@@ -105,7 +109,12 @@ func TestRetiredHeadKeys(t *testing.T) {
 		t.Fatalf("Follow() = %v, %v, want no dropped change", dropped, err)
 	}
 	trusttest.Must(c.Admit(change(province.KeyChange{Add: true}), coordinator.Terms{}, protector, at))
-	a = trusttest.Must(c.Admit(change(province.KeyChange{Drop: key.Public().ID().String()}), coordinator.Terms{}, protector, at))
+	a = trusttest.Must(c.Admit(
+		change(province.KeyChange{Drop: key.Public().ID().String()}),
+		coordinator.Terms{},
+		protector,
+		at,
+	))
 	if a.Entry.RetiredHeadKeys != nil {
 		t.Errorf("Admit() after a compromise retires %v, want none", a.Entry.RetiredHeadKeys)
 	}

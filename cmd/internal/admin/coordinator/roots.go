@@ -23,10 +23,18 @@ func ReadRoots(file []byte) ([]*certs.Certificate, error) {
 	}
 	for _, c := range roots {
 		if !c.CA {
-			return nil, trust.Refuse(trust.Malformed, "%q is not a CA certificate; `hutong national root add --single` admits one signer", c.SubjectText)
+			return nil, trust.Refuse(
+				trust.Malformed,
+				"%q is not a CA certificate; `hutong national root add --single` admits one signer",
+				c.SubjectText,
+			)
 		}
 		if c.Issuer() != c.Subject() {
-			return nil, trust.Refuse(trust.Malformed, "%q is not a root: its issuer is %q; provinces list the CAs below a root with the role ca", c.SubjectText, c.IssuerText)
+			return nil, trust.Refuse(
+				trust.Malformed,
+				"%q is not a root: its issuer is %q; provinces list the CAs below a root with the role ca",
+				c.SubjectText, c.IssuerText,
+			)
 		}
 		if err := c.CheckSignatureFrom(c); err != nil {
 			return nil, trust.Refuse(trust.Malformed, "%q is not a self-signed CA certificate: %v", c.SubjectText, err)
@@ -44,7 +52,8 @@ func ReadSingle(file []byte) ([]*certs.Certificate, error) {
 	case len(all) != 1 || all[0].CA:
 		return nil, trust.Refuse(trust.Malformed, "--single wants a file with one certificate, which is not a CA's")
 	case !all[0].Can(certs.SM2) && !all[0].Can(certs.RS256):
-		return nil, trust.Refuse(trust.Malformed, "%q has the key %s, want SM2, or RSA of 2048 bits or more", all[0].SubjectText, all[0].KeyName())
+		return nil, trust.Refuse(trust.Malformed, "%q has the key %s, want SM2, or RSA of 2048 bits or more",
+			all[0].SubjectText, all[0].KeyName())
 	}
 	return all, nil
 }
@@ -93,7 +102,11 @@ func FindRoot(n *national.Document, fingerprint string) (*certs.Certificate, err
 			return root, nil
 		}
 	}
-	return nil, fmt.Errorf("the draft has no root %.100q; give its file, or at least %d digits of a fingerprint from `hutong national root`", fingerprint, minFingerprint)
+	return nil, fmt.Errorf(
+		"the draft has no root %.100q; give its file, or at least %d digits of a fingerprint from `hutong national root`",
+		fingerprint,
+		minFingerprint,
+	)
 }
 
 // RemoveRoot removes a root from the draft. Its revocations stay, so they apply again if the root comes back. Ask Orphans first.
@@ -102,7 +115,9 @@ func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error 
 		return err
 	}
 	draft := c.Draft
-	draft.Roots = slices.DeleteFunc(slices.Clone(draft.Roots), func(der []byte) bool { return bytes.Equal(der, root.Raw) })
+	draft.Roots = slices.DeleteFunc(slices.Clone(draft.Roots), func(der []byte) bool {
+		return bytes.Equal(der, root.Raw)
+	})
 	if len(draft.Roots) == 0 {
 		return trust.Refuse(trust.Contradiction, "%q is the only root; add another one first", root.SubjectText)
 	}
@@ -113,10 +128,14 @@ func (c *Coordinator) RemoveRoot(root *certs.Certificate, now trust.Time) error 
 // anchors, whose earlier credentials need the path too. n must have the province.
 func Orphans(d *list.Document, n *national.Document, root *certs.Certificate) []*list.Anchored {
 	entry, _ := n.Province(d.Province)
-	others := slices.DeleteFunc(slices.Clone(n.Roots), func(c *certs.Certificate) bool { return c.Digest() == root.Digest() })
+	others := slices.DeleteFunc(slices.Clone(n.Roots), func(c *certs.Certificate) bool {
+		return c.Digest() == root.Digest()
+	})
 	stays := map[string]bool{}
 	for _, a := range list.Evaluate(d, entry, others).Anchors {
 		stays[a.ID] = true
 	}
-	return slices.DeleteFunc(list.Evaluate(d, entry, n.Roots).Anchors, func(a *list.Anchored) bool { return stays[a.ID] })
+	return slices.DeleteFunc(list.Evaluate(d, entry, n.Roots).Anchors, func(a *list.Anchored) bool {
+		return stays[a.ID]
+	})
 }

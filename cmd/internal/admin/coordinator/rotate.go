@@ -55,7 +55,11 @@ func (c *Coordinator) Rotate(r Rotation, protector keyfile.Protector, now trust.
 		draft.Threshold = r.Threshold
 	}
 	if n := len(draft.Keys) + r.Add; r.Add < 0 || n > 9 || draft.Threshold < 1 || draft.Threshold > n {
-		return nil, trust.Refuse(trust.Contradiction, "threshold %d of %d keys, want at most 9 keys and a threshold that they can reach", draft.Threshold, n)
+		return nil, trust.Refuse(
+			trust.Contradiction,
+			"threshold %d of %d keys, want at most 9 keys and a threshold that they can reach",
+			draft.Threshold, n,
+		)
 	}
 	for range r.Add {
 		path := filepath.Join(c.dir, keydir.UnusedName(c.dir, keyFile, 1))

@@ -44,9 +44,21 @@ func TestRotatedKeysNeedBothThresholds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if s.Signatures != step.signed || s.Before != step.before || s.BeforeThreshold != 2 || s.Complete != step.complete {
-			t.Errorf("after %s: %d of its own keys, %d of %d before, complete %v; want %d, %d of 2, %v",
-				filepath.Base(step.file), s.Signatures, s.Before, s.BeforeThreshold, s.Complete, step.signed, step.before, step.complete)
+		if s.Signatures != step.signed ||
+			s.Before != step.before ||
+			s.BeforeThreshold != 2 ||
+			s.Complete != step.complete {
+			t.Errorf(
+				"after %s: %d of its own keys, %d of %d before, complete %v; want %d, %d of 2, %v",
+				filepath.Base(step.file),
+				s.Signatures,
+				s.Before,
+				s.BeforeThreshold,
+				s.Complete,
+				step.signed,
+				step.before,
+				step.complete,
+			)
 		}
 		if _, err := c.ToPublish(); codeOf(err) != step.refusedToLeave {
 			t.Errorf("ToPublish() after %s = %v, want %q", filepath.Base(step.file), err, step.refusedToLeave)
@@ -133,7 +145,11 @@ func TestCheckHeadWhileAKeyIsReplaced(t *testing.T) {
 	for _, test := range []struct {
 		name, dir string
 		want      trust.RefusalCode
-	}{{"the published key", stolen, ""}, {"the draft's key", replacement, ""}, {"another key", outsider, trust.UnknownKey}} {
+	}{
+		{"the published key", stolen, ""},
+		{"the draft's key", replacement, ""},
+		{"another key", outsider, trust.UnknownKey},
+	} {
 		err := c.CheckHead("310000", signedBy(test.dir))
 		if codeOf(err) != test.want || (err == nil) != (test.want == "") {
 			t.Errorf("CheckHead(signed by %s) = %v, want %q", test.name, err, test.want)

@@ -89,14 +89,25 @@ func review(last, d *national.Document, behind []trust.Province) *signing.Previe
 	if last != nil {
 		old = &last.List
 	}
-	p := &signing.Preview{Title: phrase.New("national list %d", d.Sequence), NextUpdate: d.NextUpdate, Changes: national.Diff(old, &d.List)}
+	p := &signing.Preview{
+		Title:      phrase.New("national list %d", d.Sequence),
+		NextUpdate: d.NextUpdate,
+		Changes:    national.Diff(old, &d.List),
+	}
 	p.Warnings = national.DangerousChanges(last, d)
 	if last != nil && d.NextUpdate < last.NextUpdate {
 		p.Warnings = append(p.Warnings, phrase.New("It expires sooner than the list before it."))
 	}
 	if version := d.Policy.FormatVersion; old != nil && version > old.Policy.FormatVersion {
 		for _, code := range behind {
-			p.Changes = append(p.Changes, phrase.New("%s: NOT ALL OF ITS NODES AND MIRRORS READ format version %d: its credentials are indeterminate until they are upgraded", code, version))
+			p.Changes = append(
+				p.Changes,
+				phrase.New(
+					"%s: NOT ALL OF ITS NODES AND MIRRORS READ format version %d: its credentials are indeterminate until they are upgraded",
+					code,
+					version,
+				),
+			)
 		}
 	}
 	return p
@@ -125,7 +136,8 @@ func quorumAfter(d, last *national.Document) (signing.Quorum, error) {
 	if last == nil {
 		return q, nil
 	}
-	if d.Threshold != last.Threshold || !slices.EqualFunc(d.Keys, last.Keys, func(x, y national.Key) bool { return x.Key.Equal(y.Key) }) {
+	if d.Threshold != last.Threshold ||
+		!slices.EqualFunc(d.Keys, last.Keys, func(x, y national.Key) bool { return x.Key.Equal(y.Key) }) {
 		q.Before = last.Keys
 		q.BeforeThreshold = last.Threshold
 	}
@@ -153,7 +165,12 @@ func PreviewCopy(d, last *national.Document) (*signing.Preview, error) {
 
 // SignCopy signs a copy of the pending list without the key directory. The key must be in that list or in last, which may be nil.
 // Refusals: UnknownKey, and those of signer.Note.
-func SignCopy(d, last *national.Document, keyFile string, protector keyfile.Protector, discarded signer.Discarded) ([]byte, error) {
+func SignCopy(
+	d, last *national.Document,
+	keyFile string,
+	protector keyfile.Protector,
+	discarded signer.Discarded,
+) ([]byte, error) {
 	q := ownQuorum(d)
 	if last != nil {
 		q.Before = last.Keys

@@ -54,7 +54,10 @@ func ReadSigner(raw []byte) (national.Key, error) {
 		return national.Key{}, trust.Refuse(trust.Malformed, "request: %v", err)
 	}
 	if !key.Proves(national.RoleNational, "") {
-		return national.Key{}, trust.Refuse(trust.BadSignature, "the signer's proof does not match the key; ask for the file again")
+		return national.Key{}, trust.Refuse(
+			trust.BadSignature,
+			"the signer's proof does not match the key; ask for the file again",
+		)
 	}
 	return key, nil
 }
@@ -63,7 +66,8 @@ func checkDistinct(keys []national.Key) error {
 	public := national.PublicKeys(keys)
 	for i, key := range public {
 		if slices.ContainsFunc(public[:i], key.Equal) {
-			return trust.Refuse(trust.Contradiction, "key %s appears twice; each signer needs their own key", key.ID().Short())
+			return trust.Refuse(trust.Contradiction, "key %s appears twice; each signer needs their own key",
+				key.ID().Short())
 		}
 	}
 	return nil
@@ -85,7 +89,9 @@ func KeyFiles(dir string) (files []string) {
 
 // SignerFile returns the path at which the signer with the directory dir keeps the list in force, or "" if dir is no signer's.
 func SignerFile(dir string) string {
-	if !keydir.Exists(filepath.Join(dir, signerRequest)) || !keydir.Exists(filepath.Join(dir, signerKey)) || IsDirectory(dir) {
+	if !keydir.Exists(filepath.Join(dir, signerRequest)) ||
+		!keydir.Exists(filepath.Join(dir, signerKey)) ||
+		IsDirectory(dir) {
 		return ""
 	}
 	return filepath.Join(dir, newestFile)

@@ -11,7 +11,9 @@ import (
 )
 
 func FuzzReadSigner(f *testing.F) {
-	raw := trusttest.Must(os.ReadFile(trusttest.Must(coordinator.CreateSigner(f.TempDir(), keyfile.Under("a passphrase"))).Request))
+	raw := trusttest.Must(
+		os.ReadFile(trusttest.Must(coordinator.CreateSigner(f.TempDir(), keyfile.Under("a passphrase"))).Request),
+	)
 	f.Add(raw)
 	f.Add([]byte(`{"key":null,"proof":""}`))
 	f.Add([]byte(`{}`))

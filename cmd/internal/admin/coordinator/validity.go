@@ -78,7 +78,12 @@ func (c *Coordinator) ReplaceRoot(protector keyfile.Protector, now trust.Time) (
 	if err != nil {
 		return nil, err
 	}
-	der, err := rootFor(c.Draft.Operator+national.TrialRootName+" "+key.Public().ID().Short(), c.Draft.Operator, key, start(now, now))
+	der, err := rootFor(
+		c.Draft.Operator+national.TrialRootName+" "+key.Public().ID().Short(),
+		c.Draft.Operator,
+		key,
+		start(now, now),
+	)
 	if err == nil {
 		err = c.useRoot(der, now)
 	}

@@ -37,10 +37,20 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	w.seal("old", pkitest.Licence{Signer: expired})
 	os.Remove(filepath.Join(w.samples, "ca.cer"))
 	_, rows := w.discover()
-	if slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Consent || !strings.Contains(remarks(r), w.CA.Name) }) {
+	if slices.ContainsFunc(rows, func(r *enrol.Row) bool {
+		return r.Consent || !strings.Contains(remarks(r), w.CA.Name)
+	}) {
 		t.Error("without the CA a row has consent, or does not name the CA")
 	}
-	w.put("chain.p7b", must(exec.Command("openssl", "crl2pkcs7", "-nocrl", "-certfile", w.Root.File, "-certfile", w.CA.File, "-outform", "DER").Output()))
+	w.put(
+		"chain.p7b",
+		must(
+			exec.Command(
+				"openssl", "crl2pkcs7", "-nocrl", "-certfile", w.Root.File, "-certfile", w.CA.File,
+				"-outform", "DER",
+			).Output(),
+		),
+	)
 
 	_, rows = w.discover()
 	sheet := enrol.WriteSheet(rows, i18n.EN)
@@ -53,8 +63,13 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	}
 	listed := must(w.p.List.Anchors(now()))
 	a := listed[slices.IndexFunc(listed, func(a province.ListedAnchor) bool { return a.Authority == second.Code })]
-	if a.Since != second.Certificate.NotBefore || a.Signer != list.SignerOperator || a.Coverage.Interval != province.DefaultInterval ||
-		!slices.Equal(a.CRLs, []string{w.Address(1)}) || !slices.Equal(a.Types, []string{pkitest.Type}) || a.Name != second.Name || a.Stage != province.StageNew {
+	if a.Since != second.Certificate.NotBefore ||
+		a.Signer != list.SignerOperator ||
+		a.Coverage.Interval != province.DefaultInterval ||
+		!slices.Equal(a.CRLs, []string{w.Address(1)}) ||
+		!slices.Equal(a.Types, []string{pkitest.Type}) ||
+		a.Name != second.Name ||
+		a.Stage != province.StageNew {
 		t.Errorf("anchor = %+v, want the terms that its certificate and licence imply", a)
 	}
 	if slices.ContainsFunc(listed, func(a province.ListedAnchor) bool { return a.NeedsRenewal || a.Problem != "" }) {
@@ -72,7 +87,8 @@ func TestDiscoverAndImportTwice(t *testing.T) {
 	mode := must(os.Stat(file)).Mode()
 	files := len(must(os.ReadDir(dir)))
 	if err != nil || who.Authority != first.Code || mode != 0o600 || files != 2 {
-		t.Errorf("token = %+v, %v, mode %v, one of %d files, want the authority's, 0600, one of 2", who, err, mode, files)
+		t.Errorf("token = %+v, %v, mode %v, one of %d files, want the authority's, 0600, one of 2",
+			who, err, mode, files)
 	}
 
 	w.seal("new type", pkitest.Licence{Signer: second, Type: otherType})
@@ -134,11 +150,18 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 		party      *pkitest.Party
 		code, says string
 	}{
-		{fake, "", "no chain"}, {fakeCA.CA, "", "no chain"}, {fakeCA.Root, "", "no chain"},
-		{company, victim.Code, "names the authority " + company.Code}, {company, company.Code, "not the code of a state organ"},
-		{person, "", "names no authority"}, {named, "", "only in the certificate's name"}, {w.Authorities[1], victim.Code, "names the authority"},
-		{ownMaker, "", "no signer with consent"}, {ownMaker, "", "after its certificate had expired"},
-		{stamper, "", "anybody can add"}, {plainStamper, "", "anybody can add"},
+		{fake, "", "no chain"},
+		{fakeCA.CA, "", "no chain"},
+		{fakeCA.Root, "", "no chain"},
+		{company, victim.Code, "names the authority " + company.Code},
+		{company, company.Code, "not the code of a state organ"},
+		{person, "", "names no authority"},
+		{named, "", "only in the certificate's name"},
+		{w.Authorities[1], victim.Code, "names the authority"},
+		{ownMaker, "", "no signer with consent"},
+		{ownMaker, "", "after its certificate had expired"},
+		{stamper, "", "anybody can add"},
+		{plainStamper, "", "anybody can add"},
 	} {
 		if r := w.rowOf(rows, c.party, c.code); r.Consent || !strings.Contains(remarks(r), c.says) {
 			t.Errorf("row of %s: consent %v, remarks %q, want none and %q", c.party.Name, r.Consent, remarks(r), c.says)
@@ -147,7 +170,8 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	_, _, err := w.load(rows)
 	if err != nil || len(w.p.List.Draft.Anchors) != 4 ||
 		slices.ContainsFunc(w.p.List.Draft.Anchors, func(a list.Anchor) bool { return a.IssuesType(otherType) }) {
-		t.Fatalf("import = %d anchors, %v, want the four genuine ones without the other type", len(w.p.List.Draft.Anchors), err)
+		t.Fatalf("import = %d anchors, %v, want the four genuine ones without the other type",
+			len(w.p.List.Draft.Anchors), err)
 	}
 
 	for _, r := range rows { // a careless person
@@ -155,9 +179,14 @@ func TestForgeriesEnrolNobody(t *testing.T) {
 	}
 	read, _, err := w.load(rows)
 	if err == nil || len(w.p.List.Draft.Anchors) != 4 {
-		t.Errorf("import of every row = %v with %d anchors, want an error and no change", err, len(w.p.List.Draft.Anchors))
+		t.Errorf("import of every row = %v with %d anchors, want an error and no change",
+			err, len(w.p.List.Draft.Anchors))
 	}
-	for _, r := range []*enrol.Row{w.rowOf(read, fake, ""), w.rowOf(read, fakeCA.Root, ""), w.rowOf(read, company, victim.Code)} {
+	for _, r := range []*enrol.Row{
+		w.rowOf(read, fake, ""),
+		w.rowOf(read, fakeCA.Root, ""),
+		w.rowOf(read, company, victim.Code),
+	} {
 		if r.Err == nil {
 			t.Errorf("row %d of %s has no fault", r.Number, r.Name)
 		}
@@ -169,8 +198,12 @@ func TestConformanceDiscover(t *testing.T) {
 	dir := filepath.Join(conformance.Dir(t), "ofd")
 	survey := must(enrol.Read(t.Context(), []string{dir}, func(int) {}))
 	rows := must(survey.Rows(admitted(t, ofdtest.Root(t, "root").Certificate), now()))
-	tax := must(certs.ParseFile(must(os.ReadFile(filepath.Join(dir, "certs", "taxtest-ca2-signer-030000003265.pem")))))[0]
-	if !slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Certificate.Digest() == tax.Digest() && len(r.CRLs) > 0 }) {
+	tax := must(
+		certs.ParseFile(must(os.ReadFile(filepath.Join(dir, "certs", "taxtest-ca2-signer-030000003265.pem")))),
+	)[0]
+	if !slices.ContainsFunc(rows, func(r *enrol.Row) bool {
+		return r.Certificate.Digest() == tax.Digest() && len(r.CRLs) > 0
+	}) {
 		t.Error("no row for the tax office's signer with its CRL address")
 	}
 	if slices.ContainsFunc(rows, func(r *enrol.Row) bool { return r.Consent || r.Chained }) {
@@ -209,18 +242,27 @@ func TestDiscoverFindsEachKeyOfAFile(t *testing.T) {
 func TestDiscoverPDF(t *testing.T) {
 	w := newWorld(t)
 	office := w.Issue(pkitest.Profile{Name: "示例登记中心", Code: w.Authorities[0].Code})
-	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: office.Holder, Time: now()}}).Data
+	file := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{
+		Value: ofdtest.Value{Signer: office.Holder, Time: now()},
+	}).Data
 	w.put("issued.pdf", file)
 	w.put("saved.pdf", pdftest.Rewrite(file))
 	w.put("altered.pdf", pdftest.Alter(file))
 	s, rows := w.discover()
 	r := w.rowOf(rows, office, "")
-	if r.Consent || r.Samples != 1 || !r.OnlyBareFiles() || len(r.Types) > 0 || len(r.Remarks) != 1 || len(s.Skipped) != 2 {
-		t.Fatalf("row = %+v, %d reasons to skip, want one sample, no type, and one remark in place of consent", r, len(s.Skipped))
+	if r.Consent ||
+		r.Samples != 1 ||
+		!r.OnlyBareFiles() ||
+		len(r.Types) > 0 ||
+		len(r.Remarks) != 1 ||
+		len(s.Skipped) != 2 {
+		t.Fatalf("row = %+v, %d reasons to skip, want one sample, no type, and one remark in place of consent",
+			r, len(s.Skipped))
 	}
 	r.Consent = true
 	_, _, err := w.load(rows)
-	if err != nil || !slices.ContainsFunc(w.p.List.Draft.Anchors, func(a list.Anchor) bool { return a.AllowsFormat("PDF") }) {
+	if err != nil ||
+		!slices.ContainsFunc(w.p.List.Draft.Anchors, func(a list.Anchor) bool { return a.AllowsFormat("PDF") }) {
 		t.Errorf("import = %v, want an anchor for PDF", err)
 	}
 }

@@ -28,13 +28,37 @@ func TestCertificatesThatDoNotFit(t *testing.T) {
 		role list.Role
 		says string
 	}{
-		"another authority":            {pkitest.Profile{Code: other}, list.RoleIssuer, "names the authority " + other},
-		"its organization code":        {pkitest.Profile{Code: other[8:16] + "-" + other[16:17]}, list.RoleIssuer, "names the authority " + other[8:17]},
-		"in the older extension":       {pkitest.Profile{Extensions: []string{"1.2.86.11.7.3=ASN1:UTF8String:" + other}}, list.RoleIssuer, "names the authority"},
-		"in the name":                  {pkitest.Profile{Name: "041@" + other + "@示例"}, list.RoleIssuer, "names the authority"},
-		"a key for encryption":         {pkitest.Profile{Extensions: []string{"keyUsage=keyEncipherment"}}, list.RoleIssuer, "key usage"},
-		"a CA as a signer":             {pkitest.Profile{Extensions: pkitest.CAExtensions}, list.RoleIssuer, "it is a CA's"},
-		"a stamper with another usage": {pkitest.Profile{Extensions: []string{"extendedKeyUsage=emailProtection"}}, list.RoleTimeStamp, "extended key usage"},
+		"another authority": {pkitest.Profile{Code: other}, list.RoleIssuer, "names the authority " + other},
+		"its organization code": {
+			pkitest.Profile{Code: other[8:16] + "-" + other[16:17]},
+			list.RoleIssuer,
+			"names the authority " + other[8:17],
+		},
+		"in the older extension": {
+			pkitest.Profile{Extensions: []string{"1.2.86.11.7.3=ASN1:UTF8String:" + other}},
+			list.RoleIssuer,
+			"names the authority",
+		},
+		"in the name": {
+			pkitest.Profile{Name: "041@" + other + "@示例"},
+			list.RoleIssuer,
+			"names the authority",
+		},
+		"a key for encryption": {
+			pkitest.Profile{Extensions: []string{"keyUsage=keyEncipherment"}},
+			list.RoleIssuer,
+			"key usage",
+		},
+		"a CA as a signer": {
+			pkitest.Profile{Extensions: pkitest.CAExtensions},
+			list.RoleIssuer,
+			"it is a CA's",
+		},
+		"a stamper with another usage": {
+			pkitest.Profile{Extensions: []string{"extendedKeyUsage=emailProtection"}},
+			list.RoleTimeStamp,
+			"extended key usage",
+		},
 	} {
 		c.Name += "示例"
 		file := w.chain(w.Issue(c.Profile))
@@ -72,7 +96,11 @@ func TestRenew(t *testing.T) {
 	if !find(id).NeedsRenewal {
 		t.Error("a certificate with five days left needs no renewal")
 	}
-	for name, x := range map[string]*pkitest.Party{"the same": ending, "another authority's": w.Authorities[0], "a stranger's": w.Maker} {
+	for name, x := range map[string]*pkitest.Party{
+		"the same":            ending,
+		"another authority's": w.Authorities[0],
+		"a stranger's":        w.Maker,
+	} {
 		if _, err := w.p.List.RenewAnchor(id, w.chain(x), false, now()); err == nil {
 			t.Errorf("RenewAnchor(%s certificate) succeeds", name)
 		}
@@ -81,9 +109,15 @@ func TestRenew(t *testing.T) {
 	results := must(w.p.List.RenewAnchor(id, w.chain(next), false, now()+60))
 	old := find(id)
 	renewed := find(results[0].Anchor.ID)
-	if old.NeedsRenewal || old.Status != list.Granted || renewed.Coverage != old.Coverage || renewed.Signer != old.Signer ||
-		!slices.Equal(renewed.Types, old.Types) || !slices.Equal(renewed.CRLs, []string{w.Address(1)}) || renewed.Since != next.Certificate.NotBefore {
-		t.Errorf("RenewAnchor = %+v after %+v, want the same terms with the new certificate's start and partition", renewed, old)
+	if old.NeedsRenewal ||
+		old.Status != list.Granted ||
+		renewed.Coverage != old.Coverage ||
+		renewed.Signer != old.Signer ||
+		!slices.Equal(renewed.Types, old.Types) ||
+		!slices.Equal(renewed.CRLs, []string{w.Address(1)}) ||
+		renewed.Since != next.Certificate.NotBefore {
+		t.Errorf("RenewAnchor = %+v after %+v, want the same terms with the new certificate's start and partition",
+			renewed, old)
 	}
 	if again := must(w.p.List.RenewAnchor(id, w.chain(next), false, now())); again[0].Changes() {
 		t.Error("a second RenewAnchor changes the draft")
@@ -100,7 +134,9 @@ func TestRenew(t *testing.T) {
 func TestOpenSSLIssuesACRL(t *testing.T) {
 	w := newWorld(t)
 	crl, err := certs.ParseCRL(w.CRL(1, w.Authorities[1]))
-	if err != nil || crl.Len != 1 || !crl.Scope.Covers(w.Authorities[1].Certificate, w.Authorities[1].Certificate.CRLPoints()) ||
+	if err != nil ||
+		crl.Len != 1 ||
+		!crl.Scope.Covers(w.Authorities[1].Certificate, w.Authorities[1].Certificate.CRLPoints()) ||
 		crl.Scope.Covers(w.Authorities[0].Certificate, w.Authorities[0].Certificate.CRLPoints()) {
 		t.Errorf("CRL = %+v, %v, want one entry, and only its partition covered", crl, err)
 	}

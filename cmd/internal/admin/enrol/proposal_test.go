@@ -22,22 +22,33 @@ func (w *world) certify(by *pkitest.Party, template certs.Template) *pkitest.Par
 	first := w.Authorities[0]
 	template.NotBefore = first.Certificate.NotBefore
 	template.NotAfter = first.Certificate.NotAfter
-	return &pkitest.Party{Holder: by.Issue(w.t, template), Profile: pkitest.Profile{Name: template.CommonName, Code: template.OrganizationCode}}
+	return &pkitest.Party{
+		Holder:  by.Issue(w.t, template),
+		Profile: pkitest.Profile{Name: template.CommonName, Code: template.OrganizationCode},
+	}
 }
 
 func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	w := newWorld(t)
 	code := w.Code("11", 7)
 	usable := []string{"http://crl.example/ca.crl", "ldap://ldap.example/CN=crl1,O=%22Example%20Co.,%20Ltd.%22,C=CN"}
-	unusable := []string{"ldap:///CN=CA,DC=example?certificateRevocationList", "ldaps://ldap.example/c=cn", "ftp://ftp.example/ca.crl", "file://server/ca.crl", "http://a_b.example/ca.crl"}
+	unusable := []string{
+		"ldap:///CN=CA,DC=example?certificateRevocationList",
+		"ldaps://ldap.example/c=cn",
+		"ftp://ftp.example/ca.crl",
+		"file://server/ca.crl",
+		"http://a_b.example/ca.crl",
+	}
 	mixed := slices.Concat(unusable, usable)
 	signer := func(by *pkitest.Party, addresses []string) *pkitest.Party {
 		return w.certify(by, certs.Template{CommonName: "示例局", OrganizationCode: code, CRLs: addresses})
 	}
 	check := func(what string, listed []string, said string) {
 		t.Helper()
-		if !slices.Equal(listed, usable) || slices.ContainsFunc(unusable, func(address string) bool { return !strings.Contains(said, address) }) {
-			t.Errorf("%s lists %q and says %s, want %q and a warning about each other address", what, listed, said, usable)
+		if !slices.Equal(listed, usable) ||
+			slices.ContainsFunc(unusable, func(address string) bool { return !strings.Contains(said, address) }) {
+			t.Errorf("%s lists %q and says %s, want %q and a warning about each other address",
+				what, listed, said, usable)
 		}
 	}
 
@@ -50,7 +61,8 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	doubted := w.rowOf(rows, without, "")
 	check("discover", r.CRLs, remarks(r))
 	if !r.Consent || doubted.Consent || !strings.Contains(remarks(doubted), "no usable CRL address") {
-		t.Errorf("consent = %v, and %v without any usable address (%s), want true and false", r.Consent, doubted.Consent, remarks(doubted))
+		t.Errorf("consent = %v, and %v without any usable address (%s), want true and false",
+			r.Consent, doubted.Consent, remarks(doubted))
 	}
 	doubted.Consent = true
 	doubted.CRLs = []string{"htp://crl.example/ca.crl"}
@@ -70,7 +82,12 @@ func TestUnusableCRLAddressesAreOmitted(t *testing.T) {
 	for _, party := range []*pkitest.Party{signer(ca, mixed), ca} {
 		chain = append(chain, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: party.Certificate.Raw})...)
 	}
-	i := province.ImportedAnchor{ID: "x", Name: "示例局", Authority: code, AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}}}
+	i := province.ImportedAnchor{
+		ID:          "x",
+		Name:        "示例局",
+		Authority:   code,
+		AnchorGrant: province.AnchorGrant{Formats: []string{"PDF"}},
+	}
 	results := must(w.p.List.ImportAnchor(chain, i, now()))
 	check("ImportAnchor", results[0].Anchor.CRLs, fmt.Sprint(results[0].Notes))
 	check("ImportAnchor, for the CA,", results[1].Anchor.CRLs, fmt.Sprint(results[1].Notes))
@@ -93,18 +110,29 @@ func TestDiscoverDemandsWhatACertificateLacks(t *testing.T) {
 		name, says string
 		imports    bool
 	}{
-		{certs.Template{CommonName: "CN", Organization: code + "示例专利局"}, "示例专利局", "only in the certificate's name", true},
+		{
+			certs.Template{CommonName: "CN", Organization: code + "示例专利局"},
+			"示例专利局",
+			"only in the certificate's name",
+			true,
+		},
 		{certs.Template{CommonName: "110000ZJ000001", OrganizationCode: code}, "", "`name` is empty", false},
 		{certs.Template{CommonName: "示例中心"}, "示例中心", "`authority` is empty", false},
 	} {
 		x := w.certify(w.CA, c.template)
-		w.put("sample.pdf", pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: x.Holder, Time: now()}}).Data)
+		w.put(
+			"sample.pdf",
+			pdftest.Seal(t, pdftest.Document(), pdftest.Signing{
+				Value: ofdtest.Value{Signer: x.Holder, Time: now()},
+			}).Data,
+		)
 		_, rows := w.discover()
 		r := w.rowOf(rows, x, "")
 		r.Consent = true
 		_, _, err := w.load(rows)
 		if r.Name != c.name || !strings.Contains(remarks(r), c.says) || (err == nil) != c.imports {
-			t.Errorf("row of %s: name %q, remarks %q, import %v, want %q, %q and success %v", x.Name, r.Name, remarks(r), err, c.name, c.says, c.imports)
+			t.Errorf("row of %s: name %q, remarks %q, import %v, want %q, %q and success %v",
+				x.Name, r.Name, remarks(r), err, c.name, c.says, c.imports)
 		}
 	}
 }

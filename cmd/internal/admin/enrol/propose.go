@@ -38,7 +38,11 @@ func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 		byKey[key] = x.sighted(key, seen)
 	}
 	for _, c := range s.certificates {
-		if x.cas[c.Digest()] == nil && c.CA && !slices.ContainsFunc(p.National.Roots, func(root *certs.Certificate) bool { return root.Digest() == c.Digest() }) {
+		if x.cas[c.Digest()] == nil &&
+			c.CA &&
+			!slices.ContainsFunc(p.National.Roots, func(root *certs.Certificate) bool {
+				return root.Digest() == c.Digest()
+			}) {
 			x.ca(c)
 		}
 	}
@@ -52,7 +56,9 @@ func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 		return nil, err
 	}
 	for key, r := range byKey {
-		used := slices.ContainsFunc(slices.Collect(maps.Keys(s.seen[key].vouchers)), func(by sightingKey) bool { return byKey[by].Consent })
+		used := slices.ContainsFunc(slices.Collect(maps.Keys(s.seen[key].vouchers)), func(by sightingKey) bool {
+			return byKey[by].Consent
+		})
 		if key.role == list.RoleSealMaker && r.Consent && !r.Listed && !used {
 			r.Consent = false
 			r.remark("no signer with consent has used its seals")
@@ -61,13 +67,19 @@ func (s *Survey) Rows(p *province.Province, now trust.Time) ([]*Row, error) {
 			r.remark("it made a seal after its certificate had expired; if it is listed, verdicts only note this")
 		}
 	}
-	slices.SortStableFunc(x.rows, func(a, b *Row) int { return cmp.Compare(min(len(b.Remarks), 1), min(len(a.Remarks), 1)) })
+	slices.SortStableFunc(x.rows, func(a, b *Row) int {
+		return cmp.Compare(min(len(b.Remarks), 1), min(len(a.Remarks), 1))
+	})
 	return x.rows, nil
 }
 
 func byAuthority(a, b *Row) int {
-	return cmp.Or(slices.Compare(a.Roles, b.Roles), cmp.Compare(a.Authority, b.Authority), cmp.Compare(a.Certificate.NotBefore, b.Certificate.NotBefore),
-		bytes.Compare(a.Certificate.Raw, b.Certificate.Raw))
+	return cmp.Or(
+		slices.Compare(a.Roles, b.Roles),
+		cmp.Compare(a.Authority, b.Authority),
+		cmp.Compare(a.Certificate.NotBefore, b.Certificate.NotBefore),
+		bytes.Compare(a.Certificate.Raw, b.Certificate.Raw),
+	)
 }
 
 func (r *Row) remark(format string, args ...any) {
@@ -133,16 +145,25 @@ func (x *proposal) add(r *Row, anyAuthority bool) []*certs.Certificate {
 		a := &x.p.List.Draft.Anchors[i]
 		role := a.HasRole(r.Roles[0]) || r.Roles[0] == list.RoleCA // a CA in any role links others
 		if role && bytes.Equal(a.Certificate, r.Certificate.Raw) && (anyAuthority || a.Authority == r.Authority) &&
-			(listed == nil || (slices.ContainsFunc(r.Formats, a.AllowsFormat) && !slices.ContainsFunc(r.Formats, listed.AllowsFormat))) {
+			(listed == nil ||
+				(slices.ContainsFunc(r.Formats, a.AllowsFormat) &&
+					!slices.ContainsFunc(r.Formats, listed.AllowsFormat))) {
 			listed = a
 		}
 	}
 	if listed != nil {
 		r.takeTerms(listed)
 	}
-	path, err := x.pool.Path(r.Certificate, certs.PathOptions{FirstIsCertificateIssuer: true}, budget.New(budget.Second, nil))
+	path, err := x.pool.Path(
+		r.Certificate,
+		certs.PathOptions{FirstIsCertificateIssuer: true},
+		budget.New(budget.Second, nil),
+	)
 	if r.Chained = err == nil; !r.Chained {
-		r.remark("cannot be imported: no chain leads to a national root; if the authority confirms it, add the certificate of its CA %s, or ask the coordinator for `hutong national root add`, with --single for this certificate alone", r.Certificate.IssuerText)
+		r.remark(
+			"cannot be imported: no chain leads to a national root; if the authority confirms it, add the certificate of its CA %s, or ask the coordinator for `hutong national root add`, with --single for this certificate alone",
+			r.Certificate.IssuerText,
+		)
 	}
 	return path
 }
@@ -150,7 +171,9 @@ func (x *proposal) add(r *Row, anyAuthority bool) []*certs.Certificate {
 // takeTerms gives r the terms of its anchor, and keeps the types and formats that only the samples have.
 func (r *Row) takeTerms(a *list.Anchor) {
 	union := func(listed, seen []string) []string {
-		return append(slices.Clip(listed), slices.DeleteFunc(seen, func(x string) bool { return slices.Contains(listed, x) })...)
+		return append(slices.Clip(listed), slices.DeleteFunc(seen, func(x string) bool {
+			return slices.Contains(listed, x)
+		})...)
 	}
 	r.Listed = true
 	r.ID = a.ID

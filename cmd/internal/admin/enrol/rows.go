@@ -77,7 +77,17 @@ var columns = []column{
 }
 
 // consents are the words of the column consent, in lower case.
-var consents = map[string]bool{"yes": true, "y": true, "是": true, "同意": true, "": false, "no": false, "n": false, "否": false, "不同意": false}
+var consents = map[string]bool{
+	"yes": true,
+	"y":   true,
+	"是":   true,
+	"同意":  true,
+	"":    false,
+	"no":  false,
+	"n":   false,
+	"否":   false,
+	"不同意": false,
+}
 
 type yesOrEmpty bool
 
@@ -166,7 +176,10 @@ func (r *Row) read(from sheet.Row) error {
 		return errors.New("the fingerprint is not that of the certificate; was only a part of the columns sorted?")
 	}
 	if strings.Contains(r.Name, "??") || r.Name == "#NAME?" {
-		return fmt.Errorf("column name: the spreadsheet program has changed it to %.40q; type it again and save as CSV UTF-8", r.Name)
+		return fmt.Errorf(
+			"column name: the spreadsheet program has changed it to %.40q; type it again and save as CSV UTF-8",
+			r.Name,
+		)
 	}
 	var faults [6]error
 	var authority, roles []string
@@ -201,7 +214,8 @@ func (r *Row) readStatusTerms(from sheet.Row) error {
 	}
 	interval, err := time.ParseDuration(cmp.Or(from.Text("interval"), intervalText(province.DefaultInterval)))
 	if r.Interval = uint32(interval / time.Second); err != nil || interval != time.Duration(r.Interval)*time.Second {
-		return fmt.Errorf("column interval: %.20q, want a duration such as 15m or 2h, or 0 for none", from.Text("interval"))
+		return fmt.Errorf("column interval: %.20q, want a duration such as 15m or 2h, or 0 for none",
+			from.Text("interval"))
 	}
 	return nil
 }
@@ -229,5 +243,8 @@ func parseSince(text string) (trust.Time, error) {
 	if t, ok := ParseTime(text); ok && t.Unix() > 0 {
 		return trust.TimeOf(t), nil
 	}
-	return 0, fmt.Errorf("column since: %.30q, want a time such as 2025-03-01 08:00, or nothing for the start of the certificate", text)
+	return 0, fmt.Errorf(
+		"column since: %.30q, want a time such as 2025-03-01 08:00, or nothing for the start of the certificate",
+		text,
+	)
 }

@@ -30,7 +30,10 @@ func sampleRow(t ofdtest.T) *Row {
 			ID:          "office",
 			Name:        `示例局, "一"处`,
 			Authority:   allDigits,
-			CRLs:        []string{"ldap://ca.example/cn=crl1, o=SM2 CA?certificateRevocationList;binary", "http://ca.example/1.crl"},
+			CRLs: []string{
+				"ldap://ca.example/cn=crl1, o=SM2 CA?certificateRevocationList;binary",
+				"http://ca.example/1.crl",
+			},
 			AnchorGrant: province.AnchorGrant{
 				Roles:    []list.Role{list.RoleIssuer, list.RoleSealMaker},
 				Types:    []string{allDigits + "001"},
@@ -65,7 +68,8 @@ func save(records [][]string, comma rune) []byte {
 func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 	want := sampleRow(t)
 	written := WriteSheet([]*Row{want}, i18n.ZH)
-	if !bytes.HasPrefix(written, []byte(byteOrderMark+"同意,")) || !bytes.Contains(written, []byte(",'"+allDigits+",")) {
+	if !bytes.HasPrefix(written, []byte(byteOrderMark+"同意,")) ||
+		!bytes.Contains(written, []byte(",'"+allDigits+",")) {
 		t.Errorf("WriteSheet = %.300q, want a byte order mark, Chinese names and a protected code", written)
 	}
 	cells := cellsOf(t, written)
@@ -75,7 +79,11 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 		}
 		return file
 	}
-	reordered := [][]string{append(slices.Clone(cells[0]), "联系人"), append(slices.Clone(cells[1]), "王"), make([]string, len(columns)+1)}
+	reordered := [][]string{
+		append(slices.Clone(cells[0]), "联系人"),
+		append(slices.Clone(cells[1]), "王"),
+		make([]string, len(columns)+1),
+	}
 	slices.Reverse(reordered[0])
 	slices.Reverse(reordered[1])
 	dated := func(text string) []byte {
@@ -88,10 +96,12 @@ func TestReadsWhatSpreadsheetProgramsSave(t *testing.T) {
 		"reordered and extended": save(reordered, ','),
 		"GB 18030":               encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(save(cells, ','))),
 		"GB 18030 with a mark":   encoded(simplifiedchinese.GB18030.NewEncoder().Bytes(written)),
-		"Unicode text":           encoded(unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes(save(cells, '\t'))),
-		"a short date":           dated("2025/1/1 8:00"),
-		"a Chinese date":         dated("2025年1月1日 8:00"),
-		"RFC 3339":               dated("2025-01-01T00:00:00Z"),
+		"Unicode text": encoded(
+			unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes(save(cells, '\t')),
+		),
+		"a short date":   dated("2025/1/1 8:00"),
+		"a Chinese date": dated("2025年1月1日 8:00"),
+		"RFC 3339":       dated("2025-01-01T00:00:00Z"),
 	} {
 		rows, declined, err := ReadSheet(file)
 		if err != nil || len(rows) != 1 || declined != 0 || rows[0].Err != nil {
@@ -112,16 +122,31 @@ func TestDamagedCellsAreReportedByRow(t *testing.T) {
 	cells := cellsOf(t, WriteSheet([]*Row{sampleRow(t)}, i18n.EN))
 	cells[1][slices.Index(cells[0], "remarks")] = "two\nlines"
 	for _, c := range []struct{ column, cell, says string }{
-		{"authority", "1.131E+17", "rounded"}, {"authority", "113100000000000000", "rounded"}, {"types", "1.131E+20", "rounded"},
-		{"types", "113100000000000000000", "rounded"}, {"since", "3/1/2025 8:00", "column since"}, {"since", "45717.33", "column since"},
-		{"consent", "ja", "column consent"}, {"interval", "15", "column interval"}, {"interval", "-1m", "column interval"}, {"name", "????", "column name"},
-		{"fingerprint", "sm3:00", "fingerprint"}, {"certificate", cells[1][len(columns)-1][:256], "column certificate"},
+		{"authority", "1.131E+17", "rounded"},
+		{"authority", "113100000000000000", "rounded"},
+		{"types", "1.131E+20", "rounded"},
+		{"types", "113100000000000000000", "rounded"},
+		{"since", "3/1/2025 8:00", "column since"},
+		{"since", "45717.33", "column since"},
+		{"consent", "ja", "column consent"},
+		{"interval", "15", "column interval"},
+		{"interval", "-1m", "column interval"},
+		{"name", "????", "column name"},
+		{"fingerprint", "sm3:00", "fingerprint"},
+		{"certificate", cells[1][len(columns)-1][:256], "column certificate"},
 	} {
 		bad := slices.Clone(cells[1])
 		bad[slices.Index(cells[0], c.column)] = c.cell
 		rows, _, err := ReadSheet(save([][]string{cells[0], cells[1], bad}, ','))
-		if err != nil || len(rows) != 2 || rows[0].Err != nil || rows[1].Number != 3 || rows[1].Name == "" || rows[1].Err == nil || !strings.Contains(rows[1].Err.Error(), c.says) {
-			t.Errorf("ReadSheet(%s = %.20s) = %+v, %v, want a fault with %q in row 3", c.column, c.cell, rows, err, c.says)
+		if err != nil ||
+			len(rows) != 2 ||
+			rows[0].Err != nil ||
+			rows[1].Number != 3 ||
+			rows[1].Name == "" ||
+			rows[1].Err == nil ||
+			!strings.Contains(rows[1].Err.Error(), c.says) {
+			t.Errorf("ReadSheet(%s = %.20s) = %+v, %v, want a fault with %q in row 3",
+				c.column, c.cell, rows, err, c.says)
 		}
 	}
 	for file, says := range map[string]string{
@@ -145,7 +170,8 @@ func TestNamesAreNoFormulas(t *testing.T) {
 		cells := cellsOf(t, file)
 		rows, _, _ := ReadSheet(file)
 		if cell := cells[1][slices.Index(cells[0], "name")]; cell != textPrefix+r.Name || rows[0].Name != r.Name {
-			t.Errorf("the name %q is written as %q and read as %q, want a mark only in the file", r.Name, cell, rows[0].Name)
+			t.Errorf("the name %q is written as %q and read as %q, want a mark only in the file",
+				r.Name, cell, rows[0].Name)
 		}
 	}
 }

@@ -121,7 +121,8 @@ func walk(ctx context.Context, paths []string, certificates bool, visit func(pat
 			root += string(filepath.Separator)
 		}
 		err := filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || slices.Contains(certificateExtensions, strings.ToLower(filepath.Ext(path))) != certificates {
+			if err != nil ||
+				slices.Contains(certificateExtensions, strings.ToLower(filepath.Ext(path))) != certificates {
 				return err
 			}
 			if info, err := os.Stat(path); err != nil || info.Mode().IsRegular() {
@@ -193,7 +194,8 @@ func (s *Survey) skip(path string, why phrase.Text) {
 
 func (s *Survey) addCertificates(all []*certs.Certificate) {
 	for _, c := range all {
-		if len(s.certificates) < maxRows && !slices.ContainsFunc(s.certificates, func(k *certs.Certificate) bool { return k.Digest() == c.Digest() }) {
+		if len(s.certificates) < maxRows &&
+			!slices.ContainsFunc(s.certificates, func(k *certs.Certificate) bool { return k.Digest() == c.Digest() }) {
 			s.certificates = append(s.certificates, c)
 		}
 	}
@@ -221,7 +223,8 @@ func (s *Survey) add(x *sample) {
 			}
 		case p.Part == credential.StampedTime:
 			s.sight(x, p.Certificate, list.RoleTimeStamp, "")
-		case review.OwnerOf(p.Certificate).Certified || sameOwner(p.Certificate, x.chain[0]): // any other further signer may be the holder
+		case review.OwnerOf(p.Certificate).Certified || sameOwner(p.Certificate, x.chain[0]):
+			// any other further signer may be the holder
 			s.sight(x, p.Certificate, list.RoleIssuer, "")
 		}
 	}
@@ -244,7 +247,12 @@ func (s *Survey) sight(x *sample, c *certs.Certificate, role list.Role, claimed 
 	}
 	seen := s.seen[key]
 	if seen == nil {
-		seen = &sighting{certificate: c, types: map[string]bool{}, formats: map[string]bool{}, vouchers: map[sightingKey]bool{}}
+		seen = &sighting{
+			certificate: c,
+			types:       map[string]bool{},
+			formats:     map[string]bool{},
+			vouchers:    map[sightingKey]bool{},
+		}
 		if len(s.seen) < maxRows { // otherwise Read fails
 			s.seen[key] = seen
 		}

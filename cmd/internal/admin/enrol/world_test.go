@@ -34,9 +34,22 @@ func must[T any](v T, err error) T {
 // admitted returns a province in a federation under root.
 func admitted(t *testing.T, root *certs.Certificate) *province.Province {
 	dir := t.TempDir()
-	c := must(coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{Operator: "协调方", Keys: 1, Threshold: 1, Roots: []*certs.Certificate{root}}, now()))
-	p := must(province.Create(filepath.Join(dir, "province"), protector, province.Options{Code: "310000", Nodes: must(province.Layout([]string{"127.0.0.1"}, 7100, 1))}))
-	must(c.Admit(must(os.ReadFile(filepath.Join(p.Dir(), province.RequestFile))), coordinator.Terms{}, protector, now()))
+	c := must(coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{
+		Operator:  "协调方",
+		Keys:      1,
+		Threshold: 1,
+		Roots:     []*certs.Certificate{root},
+	}, now()))
+	p := must(province.Create(filepath.Join(dir, "province"), protector, province.Options{
+		Code:  "310000",
+		Nodes: must(province.Layout([]string{"127.0.0.1"}, 7100, 1)),
+	}))
+	must(c.Admit(
+		must(os.ReadFile(filepath.Join(p.Dir(), province.RequestFile))),
+		coordinator.Terms{},
+		protector,
+		now(),
+	))
 	must(c.Sign(c.KeyFile(0), protector, now(), 30))
 	must(p.ImportNational(must(c.ToPublish()).Raw))
 	return p
@@ -52,7 +65,11 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	tier.Need(t, "openssl")
-	w := &world{t: t, samples: t.TempDir(), PKI: pkitest.New(t, t.TempDir(), pkitest.Options{Authorities: 2, Partitions: 2, LDAP: "ldap://ca.example"})}
+	w := &world{
+		t:       t,
+		samples: t.TempDir(),
+		PKI:     pkitest.New(t, t.TempDir(), pkitest.Options{Authorities: 2, Partitions: 2, LDAP: "ldap://ca.example"}),
+	}
 	w.p = admitted(t, w.Root.Certificate)
 	w.WriteLicences(w.samples, 1)
 	w.put("ca.cer", w.CA.Certificate.Raw)

@@ -31,7 +31,12 @@ type Coordinator struct {
 }
 
 // CreateCoordinator creates a coordinator in dir. now is the clock with which it and its provinces sign.
-func CreateCoordinator(dir string, protector keyfile.Protector, o coordinator.Options, now func() trust.Time) (*Coordinator, error) {
+func CreateCoordinator(
+	dir string,
+	protector keyfile.Protector,
+	o coordinator.Options,
+	now func() trust.Time,
+) (*Coordinator, error) {
 	c, err := coordinator.Create(dir, protector, o, now())
 	if err != nil {
 		return nil, err
@@ -40,14 +45,25 @@ func CreateCoordinator(dir string, protector keyfile.Protector, o coordinator.Op
 }
 
 // CreateProvince creates a province in dir, whose nodes have free ports on loopback and serve plain HTTP. It does not admit it.
-func (c *Coordinator) CreateProvince(dir string, protector keyfile.Protector, code trust.Province, nodes int) (*Province, error) {
+func (c *Coordinator) CreateProvince(
+	dir string,
+	protector keyfile.Protector,
+	code trust.Province,
+	nodes int,
+) (*Province, error) {
 	ports, err := freeports.Take(4 * nodes)
 	if err != nil {
 		return nil, err
 	}
 	options := province.Options{Code: code, PlainHTTP: true}
 	for p := range slices.Chunk(ports, 4) {
-		options.Nodes = append(options.Nodes, province.Addresses{Host: "127.0.0.1", Raft: p[0], P2P: p[1], API: p[2], Console: p[3]})
+		options.Nodes = append(options.Nodes, province.Addresses{
+			Host:    "127.0.0.1",
+			Raft:    p[0],
+			P2P:     p[1],
+			API:     p[2],
+			Console: p[3],
+		})
 	}
 	p, err := province.Create(dir, protector, options)
 	if err != nil {
@@ -94,7 +110,11 @@ type Province struct {
 }
 
 // CreateAuthority creates an authority in the subdirectory id. number selects its fictitious code, which has a valid check character.
-func (p *Province) CreateAuthority(protector keyfile.Protector, number int, id, name string) (*authority.Authority, error) {
+func (p *Province) CreateAuthority(
+	protector keyfile.Protector,
+	number int,
+	id, name string,
+) (*authority.Authority, error) {
 	code, err := identifier.MakeUSCC("11", string(p.Code), fmt.Sprintf("%08d", number))
 	if err != nil {
 		return nil, err

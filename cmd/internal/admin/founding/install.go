@@ -93,8 +93,14 @@ func (p *Province) PublishSettings(ctx context.Context, to *localnet.Node) error
 	if err != nil {
 		return err
 	}
-	return localnet.Retry(ctx, to.Name+" to accept the province settings", localnet.Timeout, func(ctx context.Context) error {
-		_, err := to.Client.PublishSettings(ctx, signed.Raw)
-		return err
-	}, to)
+	return localnet.Retry(
+		ctx,
+		to.Name+" to accept the province settings",
+		localnet.Timeout,
+		func(ctx context.Context) error {
+			_, err := to.Client.PublishSettings(ctx, signed.Raw)
+			return err
+		},
+		to,
+	)
 }

@@ -58,7 +58,10 @@ func (g AnchorGrant) OnlyBareFiles() bool {
 }
 
 func (g AnchorGrant) needsTypes() bool {
-	return !g.OnlyBareFiles() && slices.ContainsFunc(rolesOrIssuer(g.Roles), func(r list.Role) bool { return r == list.RoleIssuer || r == list.RoleCopyMaker })
+	return !g.OnlyBareFiles() &&
+		slices.ContainsFunc(rolesOrIssuer(g.Roles), func(r list.Role) bool {
+			return r == list.RoleIssuer || r == list.RoleCopyMaker
+		})
 }
 
 // limitCopyMaker gives a copy maker the one format of copies, and removes its say in statuses: its keys lie in a store.
@@ -73,7 +76,12 @@ func limitCopyMaker(a *list.Anchor) {
 
 // AddAnchor certifies the credential key in an authority's request and adds an anchor for it to the draft. It also adds the province's
 // CA if that is missing. Unless Force is set, a type that the national list does not grant is rejected with OverClaim.
-func (l *TrustList) AddAnchor(request []byte, g AnchorGrant, protector keyfile.Protector, now trust.Time) (*list.Anchor, error) {
+func (l *TrustList) AddAnchor(
+	request []byte,
+	g AnchorGrant,
+	protector keyfile.Protector,
+	now trust.Time,
+) (*list.Anchor, error) {
 	r, _, err := authority.ReadRequest(request)
 	if err != nil {
 		return nil, err
@@ -136,22 +144,33 @@ func (l *TrustList) mayAdd(r *authority.Request, g AnchorGrant) error {
 	case slices.Contains(g.Roles, list.RoleCA):
 		return errors.New("adding an anchor: a CA has its certificate already; import that file instead of the request")
 	case r.Province != l.enrollment.Request.Code:
-		return trust.Refuse(trust.ForeignProvince, "the request is for province %s, but the key directory belongs to %s", r.Province, l.enrollment.Request.Code)
+		return trust.Refuse(
+			trust.ForeignProvince,
+			"the request is for province %s, but the key directory belongs to %s",
+			r.Province, l.enrollment.Request.Code,
+		)
 	case l.Draft.find(r.ID) != nil:
-		return fmt.Errorf("adding an anchor: id %s is in use; a renewed certificate is a new anchor, so request another id", r.ID)
+		return fmt.Errorf(
+			"adding an anchor: id %s is in use; a renewed certificate is a new anchor, so request another id",
+			r.ID,
+		)
 	case len(g.Types) == 0 && g.needsTypes():
 		return errors.New("adding an anchor: no credential type; name at least one with --type")
 	case g.Signer != "" && g.Signer != list.SignerSelf && g.Signer != list.SignerOperator:
-		return fmt.Errorf("adding an anchor: signer %.20q, want %s or %s", g.Signer, list.SignerSelf, list.SignerOperator)
+		return fmt.Errorf("adding an anchor: signer %.20q, want %s or %s",
+			g.Signer, list.SignerSelf, list.SignerOperator)
 	case g.Coverage != "" && g.Coverage != list.CoverageLog && g.Coverage != list.CoverageNone:
-		return fmt.Errorf("adding an anchor: coverage %.20q, want %s or %s", g.Coverage, list.CoverageLog, list.CoverageNone)
+		return fmt.Errorf("adding an anchor: coverage %.20q, want %s or %s",
+			g.Coverage, list.CoverageLog, list.CoverageNone)
 	}
 	return l.enrollment.checkTypes(g.Types, g.Force)
 }
 
 // addCA adds the province's CA certificate to the draft, once.
 func (l *TrustList) addCA(d *Draft, since trust.Time) {
-	if slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool { return bytes.Equal(a.Certificate, l.enrollment.ca.Raw) }) {
+	if slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool {
+		return bytes.Equal(a.Certificate, l.enrollment.ca.Raw)
+	}) {
 		return
 	}
 	id := string(l.enrollment.Request.Code) + "-ca"
@@ -187,7 +206,8 @@ func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*li
 	a := draft.find(id)
 	switch {
 	case a == nil:
-		return nil, fmt.Errorf("changing an anchor: unknown id %.70q; the draft has %s", id, strings.Join(draft.ids(), " "))
+		return nil, fmt.Errorf("changing an anchor: unknown id %.70q; the draft has %s",
+			id, strings.Join(draft.ids(), " "))
 	case a.Status == c.Status && c.CompromisedSince.IsZero():
 		return nil, fmt.Errorf("changing anchor %s: it is already %s, since %s", id, a.Status, a.Since)
 	}
@@ -199,7 +219,8 @@ func (l *TrustList) ChangeAnchor(id string, c AnchorChange, now trust.Time) (*li
 	if a.Status != c.Status {
 		since := cmp.Or(c.Since, max(now, a.Since+1)) // two changes within one second
 		if since <= a.Since {
-			return nil, fmt.Errorf("changing anchor %s: %s is not after %s, when it became %s", id, since, a.Since, a.Status)
+			return nil, fmt.Errorf("changing anchor %s: %s is not after %s, when it became %s",
+				id, since, a.Since, a.Status)
 		}
 		a.History = append(a.History, list.Period{Status: a.Status, Since: a.Since, Reason: a.Reason})
 		a.Status = c.Status

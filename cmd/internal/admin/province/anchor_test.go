@@ -13,7 +13,12 @@ func TestAnEarlyGrantGetsACertificateInForce(t *testing.T) {
 	w.join()
 	request, _ := w.issuer("police")
 	since := now.Add(-8 * 365 * 24 * time.Hour)
-	a, err := w.province.List.AddAnchor(request, province.AnchorGrant{Types: []string{licence}, Since: since}, protector, now)
+	a, err := w.province.List.AddAnchor(
+		request,
+		province.AnchorGrant{Types: []string{licence}, Since: since},
+		protector,
+		now,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

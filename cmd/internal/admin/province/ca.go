@@ -33,7 +33,8 @@ func (e *Enrollment) loadCA() error {
 		return fmt.Errorf("reading the CA certificate: %w", err)
 	}
 	if !bytes.Equal(ca.RawSPKI, e.Request.CAKey.Bytes()) {
-		return fmt.Errorf("the CA certificate is for key %s, want %s of %s", ca.KeyID().Short(), e.Request.CAKey.ID().Short(), caKey)
+		return fmt.Errorf("the CA certificate is for key %s, want %s of %s",
+			ca.KeyID().Short(), e.Request.CAKey.ID().Short(), caKey)
 	}
 	_, err = certs.NewPool(e.National.Roots, nil).Path(ca, certs.PathOptions{FirstIsCertificateIssuer: true}, nil)
 	if err == nil {
@@ -45,7 +46,9 @@ func (e *Enrollment) loadCA() error {
 // nodesCA opens the CA that certifies the province's nodes to other provinces. If the national list names its key, it needs no root.
 func (e *Enrollment) nodesCA(protector keyfile.Protector, now time.Time) (*tlcpcert.Authority, error) {
 	if e.ca == nil && e.Entry().CAKey == nil {
-		return nil, errors.New("the root of the province's CA is no longer in the national list; have the coordinator admit request.json again")
+		return nil, errors.New(
+			"the root of the province's CA is no longer in the national list; have the coordinator admit request.json again",
+		)
 	}
 	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), protector)
 	if err != nil {
@@ -80,12 +83,16 @@ func (l *TrustList) checkUnneeded(ca *list.Anchor, now trust.Time) error {
 	}
 	var ids []string
 	for _, a := range with.Anchors {
-		if a.Status == list.Granted && slices.ContainsFunc(without.Refused, func(r list.RefusedAnchor) bool { return r.ID == a.ID }) {
+		if a.Status == list.Granted &&
+			slices.ContainsFunc(without.Refused, func(r list.RefusedAnchor) bool { return r.ID == a.ID }) {
 			ids = append(ids, a.ID)
 		}
 	}
 	if len(ids) > 0 {
-		return fmt.Errorf("%s only links paths, so its status would stop nothing; first suspend or withdraw the anchors below it: %s", ca.ID, strings.Join(ids, " "))
+		return fmt.Errorf(
+			"%s only links paths, so its status would stop nothing; first suspend or withdraw the anchors below it: %s",
+			ca.ID, strings.Join(ids, " "),
+		)
 	}
 	return nil
 }

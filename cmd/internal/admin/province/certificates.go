@@ -52,7 +52,11 @@ func (p *Province) issuer(protector keyfile.Protector, now time.Time) *issuer {
 
 // createCAs creates the CAs that have no certificate file, and keeps them open.
 func (c *issuer) createCAs() error {
-	create := func(file string, open *func() (*clustertls.Authority, error), found func(trust.Province, time.Time) (*clustertls.Authority, error)) error {
+	create := func(
+		file string,
+		open *func() (*clustertls.Authority, error),
+		found func(trust.Province, time.Time) (*clustertls.Authority, error),
+	) error {
 		if keydir.Exists(c.p.path(file)) {
 			return nil
 		}
@@ -67,7 +71,10 @@ func (c *issuer) createCAs() error {
 		}
 		return keydir.Write(c.p.path(file), ca.PEM())
 	}
-	err := cmp.Or(create(clusterCA, &c.cluster, clustertls.NewAuthority), create(HTTPSCAFile, &c.https, clustertls.NewServerAuthority))
+	err := cmp.Or(
+		create(clusterCA, &c.cluster, clustertls.NewAuthority),
+		create(HTTPSCAFile, &c.https, clustertls.NewServerAuthority),
+	)
 	if err == nil && len(c.p.TLCPConnections) > 0 && !keydir.Exists(c.p.path(TLCPCAFile)) {
 		_, err = c.private()
 	}
@@ -88,7 +95,8 @@ func (p *Province) openCA(file string, protector keyfile.Protector) (*clustertls
 			return &clustertls.Authority{Key: key, Certificate: cert}, nil
 		}
 	}
-	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s", file, "keys/"+file)
+	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s",
+		file, "keys/"+file)
 }
 
 // Renew issues new certificates for the keys of all nodes and mirrors. It leaves those of outside CAs alone. hosts are further names of
@@ -252,7 +260,10 @@ func (c *issuer) certifyPair(m machine, name string, subject tlcpcert.Subject, r
 		return err
 	}
 	if whole { // the keys may have a passphrase of their own
-		return certifyPair(c.p.dir, ca, paths.Certificate, subject, tlcpcert.Request{Sign: old.Sign.SM2Key(), Encrypt: old.Encrypt.SM2Key()}, c.now)
+		return certifyPair(c.p.dir, ca, paths.Certificate, subject, tlcpcert.Request{
+			Sign:    old.Sign.SM2Key(),
+			Encrypt: old.Encrypt.SM2Key(),
+		}, c.now)
 	}
 	protector, err := c.p.protectorOf(m.owner(), c.protector)
 	if err = cmp.Or(err, keydir.Remove(paths.Certificate)); err != nil { // as in newKeyFor

@@ -49,14 +49,21 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 	case err != nil:
 		return nil, err
 	case old.Status != list.Granted:
-		return nil, fmt.Errorf("renewing anchor %s: it is %s; grant it again, or import the certificate with terms of its own", id, old.Status)
+		return nil, fmt.Errorf(
+			"renewing anchor %s: it is %s; grant it again, or import the certificate with terms of its own",
+			id, old.Status,
+		)
 	case c.Digest() == before.Digest():
 		return nil, fmt.Errorf("renewing anchor %s: this is the certificate that it already has", id)
 	case force:
 	case c.NotAfter < now:
 		return nil, trust.Refuse(trust.Contradiction, "the new certificate expired %s", c.NotAfter)
 	case review.OwnerOf(c).Code == "" && c.Subject() != before.Subject():
-		return nil, trust.Refuse(trust.Contradiction, "the new certificate is for %s, the old one for %s; if that is right, add --force", c.SubjectText, before.SubjectText)
+		return nil, trust.Refuse(
+			trust.Contradiction,
+			"the new certificate is for %s, the old one for %s; if that is right, add --force",
+			c.SubjectText, before.SubjectText,
+		)
 	}
 	i := ImportedAnchor{ // status keys count for the whole authority, so they stay with the old anchor
 		Certificate:  c,
@@ -84,9 +91,12 @@ func (l *TrustList) RenewAnchor(id string, file []byte, force bool, now trust.Ti
 // importWithCAs saves i, and those of others that it needs and the draft lacks.
 func (l *TrustList) importWithCAs(i ImportedAnchor, others []*certs.Certificate, now trust.Time) ([]Imported, error) {
 	anchors := []ImportedAnchor{i}
-	path, _ := l.Pool(others).Path(i.Certificate, certs.PathOptions{FirstIsCertificateIssuer: true}, nil) // PlanImport reports a missing path
+	// PlanImport reports a missing path
+	path, _ := l.Pool(others).Path(i.Certificate, certs.PathOptions{FirstIsCertificateIssuer: true}, nil)
 	for n := 1; n < len(path)-1; n++ {
-		if !slices.ContainsFunc(l.Draft.Anchors, func(a list.Anchor) bool { return bytes.Equal(a.Certificate, path[n].Raw) }) {
+		if !slices.ContainsFunc(l.Draft.Anchors, func(a list.Anchor) bool {
+			return bytes.Equal(a.Certificate, path[n].Raw)
+		}) {
 			anchors = append(anchors, l.CAAnchor(path[n]))
 		}
 	}
@@ -104,7 +114,9 @@ func readChain(file []byte) (c *certs.Certificate, others []*certs.Certificate, 
 		return nil, nil, fmt.Errorf("reading the certificate: %w", err)
 	}
 	at := max(0, slices.IndexFunc(all, func(c *certs.Certificate) bool {
-		return !slices.ContainsFunc(all, func(below *certs.Certificate) bool { return below != c && below.Issuer() == c.Subject() })
+		return !slices.ContainsFunc(all, func(below *certs.Certificate) bool {
+			return below != c && below.Issuer() == c.Subject()
+		})
 	}))
 	c = all[at]
 	return c, slices.Delete(all, at, at+1), nil
@@ -142,8 +154,13 @@ func (l *TrustList) CRLAddresses(c *certs.Certificate) []string {
 // splitCRLAddresses divides the addresses that c names. There are none for a CA under a national root, whose CRL the coordinator imports,
 // and none for a single signer, which has no CA to verify a CRL with.
 func (l *TrustList) splitCRLAddresses(c *certs.Certificate) (usable []string, omitted []phrase.Text) {
-	underRoot := slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool { return root.Subject() == c.Issuer() })
-	single := !c.CA && slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool { return root.Digest() == c.Digest() })
+	underRoot := slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool {
+		return root.Subject() == c.Issuer()
+	})
+	single := !c.CA &&
+		slices.ContainsFunc(l.enrollment.National.Roots, func(root *certs.Certificate) bool {
+			return root.Digest() == c.Digest()
+		})
 	if (c.CA && underRoot) || single {
 		return nil, nil
 	}
@@ -155,7 +172,10 @@ func (l *TrustList) splitCRLAddresses(c *certs.Certificate) (usable []string, om
 		if err == nil {
 			usable = append(usable, address)
 		} else {
-			omitted = append(omitted, phrase.New("the CRL address %.200q is omitted: %s", address, phrase.Message(err.Error())))
+			omitted = append(
+				omitted,
+				phrase.New("the CRL address %.200q is omitted: %s", address, phrase.Message(err.Error())),
+			)
 		}
 	}
 	return usable, omitted

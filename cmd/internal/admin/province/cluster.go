@@ -49,7 +49,11 @@ func (p *Province) Added(where string, base int) (_ Node, ok bool, err error) {
 	case !ok, !n.Joining && where == n.Host && (ip.IsLoopback() || base != 0):
 		return n, false, nil
 	case slices.Index(p.Nodes, n) < p.Founding:
-		return n, false, fmt.Errorf("%s is at %s already; to replace it, first run `hutong province node remove %[1]s`; for a second node there, pass --base-port", n.ID, n.Host)
+		return n, false, fmt.Errorf(
+			"%s is at %s already; to replace it, first run `hutong province node remove %[1]s`; for a second node there, pass --base-port",
+			n.ID,
+			n.Host,
+		)
 	}
 	return n, true, nil
 }
@@ -80,8 +84,11 @@ func (p *Province) AddNode(a Addresses, protector keyfile.Protector) (n Node, er
 // checkPlace rejects malformed hosts, and ports that another node has.
 func (s *State) checkPlace(n Node) error {
 	for _, other := range s.current() {
-		if other.ID != n.ID && other.Host == n.Host && (other.Raft == n.Raft || other.P2P == n.P2P || other.API == n.API) {
-			return fmt.Errorf("node %s already uses one of the ports %s:%d, %d, %d; choose another host or --base-port", other.ID, n.Host, n.Raft, n.P2P, n.API)
+		if other.ID != n.ID &&
+			other.Host == n.Host &&
+			(other.Raft == n.Raft || other.P2P == n.P2P || other.API == n.API) {
+			return fmt.Errorf("node %s already uses one of the ports %s:%d, %d, %d; choose another host or --base-port",
+				other.ID, n.Host, n.Raft, n.P2P, n.API)
 		}
 	}
 	if n.ClusterHost != "" {
@@ -127,7 +134,11 @@ func (p *Province) RemoveNode(id string, protector keyfile.Protector) (request t
 
 // MoveNode gives a node the Host, Listen and ClusterHost of to, and its ports unless those are zero. It returns the node and the digest of
 // the new request, which is zero if the request's keys are offline. Call Pack afterwards.
-func (p *Province) MoveNode(id string, to Addresses, protector keyfile.Protector) (n Node, request trust.Digest, err error) {
+func (p *Province) MoveNode(
+	id string,
+	to Addresses,
+	protector keyfile.Protector,
+) (n Node, request trust.Digest, err error) {
 	i, err := p.nodeIndex(id)
 	if err != nil {
 		return n, request, err

@@ -16,7 +16,10 @@ func (l *TrustList) AddCode(p pattern.Pattern, now trust.Time) error {
 		return err
 	}
 	if err := l.CheckCode(p); err != nil {
-		return fmt.Errorf("%w; ask the coordinator for `hutong national set code`, then import the new list with `hutong province join`", err)
+		return fmt.Errorf(
+			"%w; ask the coordinator for `hutong national set code`, then import the new list with `hutong province join`",
+			err,
+		)
 	}
 	draft := l.Draft.clone()
 	draft.Codes = append(withoutCode(draft.Codes, p.ID), p)

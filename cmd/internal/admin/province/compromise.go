@@ -21,7 +21,8 @@ func (l *TrustList) Pinned() trust.Digest {
 func (l *TrustList) RestoreFrom(d *list.Document, now trust.Time) error {
 	switch pinned := l.Pinned(); {
 	case !pinned.IsZero() && d.Digest != pinned:
-		return trust.Refuse(trust.DigestMismatch, "trust list %s is not the one that the national list pins", d.Digest.Short())
+		return trust.Refuse(trust.DigestMismatch, "trust list %s is not the one that the national list pins",
+			d.Digest.Short())
 	case !pinned.IsZero():
 	case !l.Behind(d):
 		return nil
@@ -39,7 +40,11 @@ func (l *TrustList) RestoreFrom(d *list.Document, now trust.Time) error {
 // checkRestored rejects a key directory whose last list does not count.
 func (l *TrustList) checkRestored() error {
 	if pinned := l.Pinned(); !pinned.IsZero() && (l.Last() == nil || l.Last().Digest != pinned) {
-		return trust.Refuse(trust.WrongSuccession, "the province was compromised, and its next list must continue trust list %s; run `hutong province discard --restore`", pinned.Short())
+		return trust.Refuse(
+			trust.WrongSuccession,
+			"the province was compromised, and its next list must continue trust list %s; run `hutong province discard --restore`",
+			pinned.Short(),
+		)
 	}
 	return nil
 }

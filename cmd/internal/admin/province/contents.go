@@ -122,7 +122,9 @@ func (p *Province) collect(m machine, draft *draftSettings, common map[string][]
 	}
 	c.Source = sm3.Sum(source)
 	old, err := bundle.Open(p.BundleFile(m.name))
-	if err == nil && old.Name == m.name && slices.ContainsFunc(p.keysOf(ConfigKey, ""), func(k Key) bool { return old.SignedBy(k.ID) }) {
+	if err == nil &&
+		old.Name == m.name &&
+		slices.ContainsFunc(p.keysOf(ConfigKey, ""), func(k Key) bool { return old.SignedBy(k.ID) }) {
 		c.old = old
 	}
 	return c, nil
@@ -140,7 +142,8 @@ func (p *Province) configKeys() (files []string) {
 
 // newPassphrase reports whether the encrypted c has no secret in common with the old bundle, as after the key directory's passphrase changed.
 func (c *contents) newPassphrase() bool {
-	return c.old == nil || !slices.ContainsFunc(c.Origins, func(f bundle.File) bool { return slices.Contains(c.old.Origins, f) })
+	return c.old == nil ||
+		!slices.ContainsFunc(c.Origins, func(f bundle.File) bool { return slices.Contains(c.old.Origins, f) })
 }
 
 // changed reports whether a running node needs c, whose secrets are encrypted and whose node.yaml is not signed yet. It does not need the

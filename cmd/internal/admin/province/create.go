@@ -41,8 +41,8 @@ const foundingFile = stateFile + ".new"
 
 // created lists what Create writes beside the stateFile. It replaces none of them, unless an interrupted Create has left them.
 var created = []string{
-	"keys", "nodes", "received", "published", RequestFile, TokensFile, SettingsFile, draftFile, profile.File, AuditKeysFile,
-	clusterCA, HTTPSCAFile, TLCPCAFile,
+	"keys", "nodes", "received", "published", RequestFile, TokensFile, SettingsFile, draftFile, profile.File,
+	AuditKeysFile, clusterCA, HTTPSCAFile, TLCPCAFile,
 }
 
 // Create makes dir a key directory with all keys, protected by protector, and with the operator's token and profile. dir may hold unrelated
@@ -55,7 +55,10 @@ func Create(dir string, protector keyfile.Protector, o Options) (*Province, erro
 	o.ListKeys = max(o.ListKeys, 1)
 	o.ListThreshold = max(o.ListThreshold, 1)
 	if o.ListThreshold > o.ListKeys || o.ListKeys > 9 {
-		return nil, fmt.Errorf("creating a province: list threshold %d of %d keys, want at most 9 keys and a threshold they can reach", o.ListThreshold, o.ListKeys)
+		return nil, fmt.Errorf(
+			"creating a province: list threshold %d of %d keys, want at most 9 keys and a threshold they can reach",
+			o.ListThreshold, o.ListKeys,
+		)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("creating a directory: %w", err)
@@ -78,7 +81,10 @@ func Create(dir string, protector keyfile.Protector, o Options) (*Province, erro
 // claim marks the directory as being created, and removes what an earlier attempt has left.
 func (p *Province) claim() error {
 	if keydir.Exists(p.path(stateFile)) {
-		return fmt.Errorf("%s is a province's key directory already; continue with `hutong province join`, or choose another --dir", p.dir)
+		return fmt.Errorf(
+			"%s is a province's key directory already; continue with `hutong province join`, or choose another --dir",
+			p.dir,
+		)
 	}
 	interrupted := keydir.Exists(p.path(foundingFile))
 	for _, name := range created {
@@ -99,7 +105,8 @@ func (p *Province) claim() error {
 func (o Options) state() (*State, error) {
 	zh, en, ok := identifier.ProvinceName(o.Code)
 	if !ok {
-		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is not a province of GB/T 2260; codes look like 310000", o.Code)
+		return nil, trust.Refuse(trust.UnknownProvince, "%.20q is not a province of GB/T 2260; codes look like 310000",
+			o.Code)
 	}
 	s := &State{
 		Version:             1,
@@ -189,7 +196,11 @@ func (p *Province) populate(protector keyfile.Protector, o Options) error {
 	return cmp.Or(os.Rename(p.path(foundingFile), p.path(stateFile)), atomicfile.SyncDir(p.dir))
 }
 
-func (p *Province) writeFirstRequest(threshold int, lists []*sm2sig.PrivateKey, head, ca *sm2sig.PrivateKey) (err error) {
+func (p *Province) writeFirstRequest(
+	threshold int,
+	lists []*sm2sig.PrivateKey,
+	head, ca *sm2sig.PrivateKey,
+) (err error) {
 	r := Request{
 		Version:       keydir.RequestVersion,
 		Code:          p.Code,

@@ -69,10 +69,17 @@ func (e *Enrollment) readNational(raw []byte) (*national.Document, error) {
 		return nil, err
 	}
 	if err := d.CheckPinned(d.Digest); err != nil { // checks only the list's own threshold
-		return nil, fmt.Errorf("%w; the coordinator has it fully signed with `hutong national sign`, and sends it again", err)
+		return nil, fmt.Errorf(
+			"%w; the coordinator has it fully signed with `hutong national sign`, and sends it again",
+			err,
+		)
 	}
 	if _, ok := d.Province(e.Request.Code); !ok {
-		return nil, trust.Refuse(trust.UnknownProvince, "national list %d has no province %s; the coordinator admits it with `hutong national admit`", d.Sequence, e.Request.Code)
+		return nil, trust.Refuse(
+			trust.UnknownProvince,
+			"national list %d has no province %s; the coordinator admits it with `hutong national admit`",
+			d.Sequence, e.Request.Code,
+		)
 	}
 	return d, nil
 }
@@ -87,7 +94,8 @@ func (e *Enrollment) readNewer(raw []byte) (*national.Document, error) {
 		return nil, err
 	}
 	if e.National != nil && d.Sequence < e.National.Sequence {
-		return nil, trust.Refuse(trust.Rollback, "national list %d is older than list %d in the key directory", d.Sequence, e.National.Sequence)
+		return nil, trust.Refuse(trust.Rollback, "national list %d is older than list %d in the key directory",
+			d.Sequence, e.National.Sequence)
 	}
 	return d, nil
 }
@@ -103,7 +111,11 @@ func (e *Enrollment) checkKeys(d *national.Document) error {
 		headKeys = slices.Concat(headKeys, held.HeadKeys)
 	}
 	if !SharesKey(entry.ListKeys, listKeys) || !SharesKey(entry.HeadKeys, headKeys) {
-		return trust.Refuse(trust.UnknownKey, "national list %d has other keys for %s than %s; was another request admitted?", d.Sequence, e.Request.Code, RequestFile)
+		return trust.Refuse(
+			trust.UnknownKey,
+			"national list %d has other keys for %s than %s; was another request admitted?",
+			d.Sequence, e.Request.Code, RequestFile,
+		)
 	}
 	return nil
 }
@@ -129,12 +141,22 @@ func (e *Enrollment) checkTypes(types []string, force bool) error {
 	}
 	for _, t := range types {
 		if entry := e.Entry(); !entry.MayGrant(t) {
-			return trust.Refuse(trust.OverClaim, "national list %d grants %s the types %q, not %q: every node would reject the anchor; the coordinator widens the grant with `hutong national admit --type`",
-				e.National.Sequence, e.Request.Code, strings.Join(entry.Types, " "), t)
+			return trust.Refuse(
+				trust.OverClaim,
+				"national list %d grants %s the types %q, not %q: every node would reject the anchor; the coordinator widens the grant with `hutong national admit --type`",
+				e.National.Sequence,
+				e.Request.Code,
+				strings.Join(entry.Types, " "),
+				t,
+			)
 		}
 		if len(t) == whole {
 			if _, err := identifier.ParseUSCC(t[:authority]); err != nil {
-				return trust.Refuse(trust.Malformed, "credential type %s looks misspelt: %v; if it is right, add --force", t, err)
+				return trust.Refuse(
+					trust.Malformed,
+					"credential type %s looks misspelt: %v; if it is right, add --force",
+					t, err,
+				)
 			}
 		}
 	}
@@ -164,7 +186,8 @@ func (e *Enrollment) signRequest(r Request, protector keyfile.Protector) error {
 	var signers []*sm2sig.PrivateKey
 	for _, public := range r.keys() {
 		if held[public.ID()] == nil {
-			return fmt.Errorf("signing the request: the file of key %s is not in %s; %w", public.ID().Short(), filepath.Join(e.dir, "keys"), errKeyOffline)
+			return fmt.Errorf("signing the request: the file of key %s is not in %s; %w",
+				public.ID().Short(), filepath.Join(e.dir, "keys"), errKeyOffline)
 		}
 		signers = append(signers, held[public.ID()])
 	}
@@ -204,14 +227,22 @@ func (e *Enrollment) quorum() (signing.Quorum, error) {
 	return signing.Quorum{
 		Keys:      entry.ListKeys,
 		Threshold: entry.ListThreshold,
-		Description: fmt.Sprintf("a list key of %s in national list %d, the newest in this directory; import the list that names the key with `hutong province join`",
-			entry.Code, e.National.Sequence),
+		Description: fmt.Sprintf(
+			"a list key of %s in national list %d, the newest in this directory; import the list that names the key with `hutong province join`",
+			entry.Code,
+			e.National.Sequence,
+		),
 	}, nil
 }
 
 // issueCertificate issues an authority's end-entity certificate under the province's CA. Its lifetime counts from now, even if
 // it starts earlier.
-func (e *Enrollment) issueCertificate(r *authority.Request, roles []list.Role, protector keyfile.Protector, from, now trust.Time) ([]byte, error) {
+func (e *Enrollment) issueCertificate(
+	r *authority.Request,
+	roles []list.Role,
+	protector keyfile.Protector,
+	from, now trust.Time,
+) ([]byte, error) {
 	key, err := keyfile.LoadSM2(filepath.Join(e.dir, caKey), protector)
 	if err != nil {
 		return nil, err

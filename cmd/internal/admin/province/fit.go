@@ -26,12 +26,14 @@ func (l *TrustList) checkFit(r *Imported, a *list.Anchored) {
 	case !review.IsCreditCode(a.Authority) && (issues || a.Authority != l.enrollment.Request.Authority):
 		r.object(trust.Refuse(trust.Malformed, "authority %.40q is not a 统一社会信用代码", a.Authority))
 	case owner.Code != "" && !owner.Is(a.Authority):
-		r.object(trust.Refuse(trust.Contradiction, "the certificate names the authority %s, not %s", owner.Code, a.Authority))
+		r.object(trust.Refuse(trust.Contradiction, "the certificate names the authority %s, not %s",
+			owner.Code, a.Authority))
 	case !issues:
 	case owner.Code == "":
 		warn("the certificate names no authority code; check that %s is the authority's own", a.Certificate.SubjectText)
 	case !owner.Certified:
-		warn("the code is only in the certificate's name; check that %s is the authority's own", a.Certificate.SubjectText)
+		warn("the code is only in the certificate's name; check that %s is the authority's own",
+			a.Certificate.SubjectText)
 	case !strings.HasPrefix(a.Authority, "11"): // GB 32100: registered by the 机构编制 department, as a 机关
 		warn("%s is not the code of a state organ; check that this body may issue licences", a.Authority)
 	}
@@ -57,10 +59,16 @@ func (l *TrustList) checkCRLAddresses(r *Imported, c *certs.Certificate) {
 	_, omitted := l.splitCRLAddresses(c)
 	r.Notes = omitted
 	if len(omitted) > 0 && len(r.Anchor.CRLs) == 0 {
-		r.Warnings = append(r.Warnings, phrase.New("it has no usable CRL address, so nodes will not learn that its CA revokes it; ask the CA for one"))
+		r.Warnings = append(
+			r.Warnings,
+			phrase.New(
+				"it has no usable CRL address, so nodes will not learn that its CA revokes it; ask the CA for one",
+			),
+		)
 	}
 }
 
 func errCompromised(a *list.Anchor) error {
-	return trust.Refuse(trust.Contradiction, "the key is that of anchor %s, which is compromised since %s", a.ID, a.CompromisedSince)
+	return trust.Refuse(trust.Contradiction, "the key is that of anchor %s, which is compromised since %s",
+		a.ID, a.CompromisedSince)
 }

@@ -26,7 +26,8 @@ func FuzzReadRequest(f *testing.F) {
 	f.Add([]byte(`{"payloadType":"` + province.RequestType + `","payload":"e30=","signatures":[]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		r, digest, err := province.ReadRequest(data)
-		if err == nil && (!r.Code.Valid() || len(r.ListKeys) == 0 || len(r.HeadKeys) == 0 || r.CAKey == nil || digest.IsZero()) {
+		if err == nil &&
+			(!r.Code.Valid() || len(r.ListKeys) == 0 || len(r.HeadKeys) == 0 || r.CAKey == nil || digest.IsZero()) {
 			t.Errorf("ReadRequest() = %+v with digest %v, want it whole or refused", r, digest)
 		}
 	})

@@ -37,7 +37,10 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 	w.install()
 	trusttest.Must(login.Create(filepath.Join(w.dir, "wang.pem"), "王芳", 365, protector))
 	const longName = "上海市浦东新区城市管理行政执法局陆家嘴金融贸易区执法大队"
-	trusttest.Must(coordinator.Create(filepath.Join(w.dir, "long"), protector, coordinator.Options{Operator: longName, Since: now - 20*365*86400}, now))
+	trusttest.Must(coordinator.Create(filepath.Join(w.dir, "long"), protector, coordinator.Options{
+		Operator: longName,
+		Since:    now - 20*365*86400,
+	}, now))
 	trusttest.Must(authority.Create(filepath.Join(w.dir, "a"), protector, shanghai, police, longName, "a"))
 	request := trusttest.Must(os.ReadFile(filepath.Join(w.dir, "a", authority.RequestFile)))
 	trusttest.Must(w.province.List.AddAnchor(request, province.AnchorGrant{Types: []string{licence}}, protector, now))
@@ -59,7 +62,14 @@ func TestCertificatesByGmSSLsRules(t *testing.T) {
 		}
 		return nil
 	})
-	for _, want := range []string{"national/root.pem", "long/root.pem", "310000/tlcp-ca.pem", "310000/nodes/node-1/tlcp-federation.pem", "anchor a", "wang.pem"} {
+	for _, want := range []string{
+		"national/root.pem",
+		"long/root.pem",
+		"310000/tlcp-ca.pem",
+		"310000/nodes/node-1/tlcp-federation.pem",
+		"anchor a",
+		"wang.pem",
+	} {
 		if files[want] == nil {
 			t.Errorf("found no certificate in %s", want)
 		}
@@ -125,13 +135,17 @@ func gmsslRules(der []byte, encrypts bool) error {
 		}
 	}
 	tbs := c.TBS
-	rule(tbs.Version == 2 && tbs.Algorithm.Algorithm.String() == "1.2.156.10197.1.501", "not version 3 with SM2 and SM3")
+	rule(
+		tbs.Version == 2 && tbs.Algorithm.Algorithm.String() == "1.2.156.10197.1.501",
+		"not version 3 with SM2 and SM3",
+	)
 	rule(tbs.Validity.Until.Sub(tbs.Validity.From) <= 3653*24*time.Hour, "valid for more than 3,653 days")
 	rule(len(tbs.Issuer) > 0 && len(tbs.Subject) > 0, "a name is empty")
 	limits := map[string]int{"2.5.4.6": 2, "2.5.4.10": 64, "2.5.4.11": 64, "2.5.4.3": 64} // bytes of C, O, OU and CN
 	for _, a := range slices.Concat(slices.Concat(tbs.Issuer, tbs.Subject)...) {
 		text, _ := a.Value.(string)
-		rule(text != "" && utf8.ValidString(text) && len(text) <= limits[a.Type.String()], "attribute %s has %d bytes", a.Type, len(text))
+		rule(text != "" && utf8.ValidString(text) && len(text) <= limits[a.Type.String()], "attribute %s has %d bytes",
+			a.Type, len(text))
 	}
 	var constraints struct {
 		CA      bool `asn1:"optional"`
@@ -167,9 +181,15 @@ func gmsslRules(der []byte, encrypts bool) error {
 	has := func(bit int) bool { return usage.At(bit) == 1 }
 	if constraints.CA {
 		rule(has(certificates) && !has(signature) && !has(commitment), "the key usage does not fit a CA")
-		rule(constraints.PathLen == 0 || tbs.Issuer.String() == tbs.Subject.String(), "an intermediate CA needs the path length 0")
+		rule(
+			constraints.PathLen == 0 || tbs.Issuer.String() == tbs.Subject.String(),
+			"an intermediate CA needs the path length 0",
+		)
 	} else {
-		rule(!has(certificates) && !has(crls) && ((encrypts && has(encipherment)) || (!encrypts && has(signature))), "the key usage does not fit its place")
+		rule(
+			!has(certificates) && !has(crls) && ((encrypts && has(encipherment)) || (!encrypts && has(signature))),
+			"the key usage does not fit its place",
+		)
 	}
 	return errors.Join(broken...)
 }

@@ -118,8 +118,13 @@ func (p *Import) place(r *Imported, c *certs.Certificate) {
 		p.list.checkCRLAddresses(r, c)
 		p.draft.insert(want)
 		return
-	case !bytes.Equal(listed.Certificate, want.Certificate) || listed.Authority != want.Authority || !slices.Equal(listed.Roles, want.Roles):
-		r.Err = fmt.Errorf("importing an anchor: id %s is in use for another certificate, authority or role; for a renewed certificate, use `hutong province anchor import --renews`", want.ID)
+	case !bytes.Equal(listed.Certificate, want.Certificate) ||
+		listed.Authority != want.Authority ||
+		!slices.Equal(listed.Roles, want.Roles):
+		r.Err = fmt.Errorf(
+			"importing an anchor: id %s is in use for another certificate, authority or role; for a renewed certificate, use `hutong province anchor import --renews`",
+			want.ID,
+		)
 		return
 	}
 	gain := func(have *[]string, wanted []string) {
@@ -137,14 +142,23 @@ func (p *Import) place(r *Imported, c *certs.Certificate) {
 		r.object(errCompromised(listed))
 	}
 	if !sameTerms(listed, &want) {
-		r.Warnings = append(r.Warnings, phrase.New("it is already listed with other terms, which stay; `hutong province anchor change` changes them"))
+		r.Warnings = append(
+			r.Warnings,
+			phrase.New(
+				"it is already listed with other terms, which stay; `hutong province anchor change` changes them",
+			),
+		)
 	}
 }
 
 // sameTerms compares what an import does not change. A spreadsheet program drops the seconds of a time.
 func sameTerms(a, b *list.Anchor) bool {
-	return a.Name == b.Name && a.GrantedSince()/60 == b.Since/60 && a.StatusSigner == b.StatusSigner && slices.Equal(a.CRLs, b.CRLs) &&
-		a.StatusCoverage.Kind == b.StatusCoverage.Kind && a.StatusCoverage.Interval == b.StatusCoverage.Interval &&
+	return a.Name == b.Name &&
+		a.GrantedSince()/60 == b.Since/60 &&
+		a.StatusSigner == b.StatusSigner &&
+		slices.Equal(a.CRLs, b.CRLs) &&
+		a.StatusCoverage.Kind == b.StatusCoverage.Kind &&
+		a.StatusCoverage.Interval == b.StatusCoverage.Interval &&
 		len(b.StatusKeys)+len(b.Subjects) == 0
 }
 
@@ -162,9 +176,14 @@ func (i *ImportedAnchor) statusKeys(province trust.Province) ([]list.StatusKey, 
 	i.Authority = cmp.Or(i.Authority, r.Authority)
 	switch {
 	case r.Province != province:
-		return nil, trust.Refuse(trust.ForeignProvince, "the request is for province %s, but the key directory belongs to %s", r.Province, province)
+		return nil, trust.Refuse(
+			trust.ForeignProvince,
+			"the request is for province %s, but the key directory belongs to %s",
+			r.Province, province,
+		)
 	case r.Authority != i.Authority:
-		return nil, trust.Refuse(trust.UnknownAuthority, "the request is from authority %s, want %s", r.Authority, i.Authority)
+		return nil, trust.Refuse(trust.UnknownAuthority, "the request is from authority %s, want %s",
+			r.Authority, i.Authority)
 	}
 	return []list.StatusKey{{Key: r.StatusKey}}, nil
 }
@@ -172,7 +191,8 @@ func (i *ImportedAnchor) statusKeys(province trust.Province) ([]list.StatusKey, 
 // anchorOf returns the well-formed anchor that i describes.
 func (l *TrustList) anchorOf(i ImportedAnchor, now trust.Time) (a list.Anchor, err error) {
 	keys, err := i.statusKeys(l.enrollment.Request.Code)
-	if slices.Contains(i.Roles, list.RoleCA) { // a CA's certificate rarely has a code, and the role grants its authority nothing
+	// a CA's certificate rarely has a code, and the role grants its authority nothing
+	if slices.Contains(i.Roles, list.RoleCA) {
 		i.Authority = cmp.Or(i.Authority, l.enrollment.Request.Authority)
 	}
 	hasKey := keys != nil || l.Draft.hasStatusKey(i.Authority)

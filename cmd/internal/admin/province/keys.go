@@ -60,8 +60,18 @@ func (p *Province) ChangeKeys(c KeyChange, protector keyfile.Protector) (*KeyCha
 	if c.Add && c.Role == national.RoleList {
 		count++
 	}
-	if (len(r.HeadKeys) == 0 && !c.Add) || r.ListThreshold < 1 || r.ListThreshold > count || count > 9 || len(r.HeadKeys) > 9 {
-		return nil, trust.Refuse(trust.Contradiction, "threshold %d of %d list keys and %d head keys, want a threshold that they can reach, at least one of each and at most 9", r.ListThreshold, count, len(r.HeadKeys))
+	if (len(r.HeadKeys) == 0 && !c.Add) ||
+		r.ListThreshold < 1 ||
+		r.ListThreshold > count ||
+		count > 9 ||
+		len(r.HeadKeys) > 9 {
+		return nil, trust.Refuse(
+			trust.Contradiction,
+			"threshold %d of %d list keys and %d head keys, want a threshold that they can reach, at least one of each and at most 9",
+			r.ListThreshold,
+			count,
+			len(r.HeadKeys),
+		)
 	}
 	if err := p.checkListStaysValid(c, &r); err != nil {
 		return nil, err
@@ -92,9 +102,17 @@ func (p *Province) checkListStaysValid(c KeyChange, r *Request) error {
 	if p.List.Last() == nil || c.Stolen || (c.Role != national.RoleList && c.ListThreshold == 0) {
 		return nil
 	}
-	err := p.List.Last().CheckKeys(&national.Province{Code: p.Code, ListKeys: r.ListKeys, ListThreshold: r.ListThreshold})
+	err := p.List.Last().CheckKeys(&national.Province{
+		Code:          p.Code,
+		ListKeys:      r.ListKeys,
+		ListThreshold: r.ListThreshold,
+	})
 	if err != nil {
-		return trust.Refuse(trust.WrongSuccession, "trust list %d would become invalid: first publish a list signed by the remaining keys (%v)", p.List.Last().Number, err)
+		return trust.Refuse(
+			trust.WrongSuccession,
+			"trust list %d would become invalid: first publish a list signed by the remaining keys (%v)",
+			p.List.Last().Number, err,
+		)
 	}
 	return nil
 }
@@ -134,7 +152,8 @@ func keyWith(ids []trust.KeyID, prefix, of string) (int, error) {
 		for i, id := range ids {
 			short[i] = id.Short()
 		}
-		return 0, trust.Refuse(trust.UnknownKey, "no key of the %s has an id that begins with %.70s; the ids are %s", of, prefix, strings.Join(short, ", "))
+		return 0, trust.Refuse(trust.UnknownKey, "no key of the %s has an id that begins with %.70s; the ids are %s",
+			of, prefix, strings.Join(short, ", "))
 	}
 	return found, nil
 }
@@ -149,7 +168,10 @@ func (p *Province) DroppableKind(prefix string) (Kind, error) {
 			kinds = append(kinds, k.Kind)
 		} else if len(prefix) >= minKeyPrefix && strings.HasPrefix(k.ID.String(), strings.ToLower(prefix)) &&
 			slices.Contains([]Kind{StorageKey, SecretKey, EncryptionKey}, k.Kind) {
-			return "", fmt.Errorf("once a newer key has replaced it and no data needs it, move %s out of the key directory and run `hutong province pack`", p.path(k.File))
+			return "", fmt.Errorf(
+				"once a newer key has replaced it and no data needs it, move %s out of the key directory and run `hutong province pack`",
+				p.path(k.File),
+			)
 		}
 	}
 	for _, k := range p.List.Draft.StatusKeys() {

@@ -55,9 +55,12 @@ func TestRotatePeerAfterKeysChanged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	named := slices.ContainsFunc(w.province.Request.Peers, func(p national.Peer) bool { return p.ID == r.Node.NextPeer })
+	named := slices.ContainsFunc(w.province.Request.Peers, func(p national.Peer) bool {
+		return p.ID == r.Node.NextPeer
+	})
 	if r.Request != w.province.Digest || !named {
-		t.Errorf("RotatePeer = request %s that names the new peer: %t, want %s and true", r.Request, named, w.province.Digest)
+		t.Errorf("RotatePeer = request %s that names the new peer: %t, want %s and true",
+			r.Request, named, w.province.Digest)
 	}
 
 	// With an offline key, the request stays unchanged.

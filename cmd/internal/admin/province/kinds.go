@@ -58,8 +58,10 @@ var heldAs = map[Kind]keyclient.Role{
 
 // The auditor's files in the key directory. No node receives them.
 const (
-	AuditKeysFile = "audit-keys.pem"   // the nodes' public audit keys, oldest first; those of a mirror are in nodes/NAME
-	AuditorKey    = "keys/auditor.pem" // decrypts the entries
+	// the nodes' public audit keys, oldest first; those of a mirror are in nodes/NAME
+	AuditKeysFile = "audit-keys.pem"
+	// decrypts the entries
+	AuditorKey = "keys/auditor.pem"
 )
 
 // A Key is the public description of a key file.
@@ -91,7 +93,8 @@ func (s *State) nextKey(dir string, kind Kind, mirror string) Key {
 	if mirror != "" {
 		format = ownFile(mirror, filepath.Base(format))
 	}
-	for slices.ContainsFunc(s.Keys, func(k Key) bool { return k.File == fmt.Sprintf(format, number) }) { // its file may be offline
+	// its file may be offline
+	for slices.ContainsFunc(s.Keys, func(k Key) bool { return k.File == fmt.Sprintf(format, number) }) {
 		number++
 	}
 	k := Key{Kind: kind, Mirror: mirror, File: keydir.UnusedName(dir, format, number)}
@@ -120,7 +123,11 @@ func (k *Key) generate(dir string, protector keyfile.Protector) (*sm2sig.Private
 }
 
 // addKey generates and records the next key of a kind. It fails for a wrong passphrase.
-func (p *Province) addKey(kind Kind, mirror string, protector keyfile.Protector) (k Key, private *sm2sig.PrivateKey, err error) {
+func (p *Province) addKey(
+	kind Kind,
+	mirror string,
+	protector keyfile.Protector,
+) (k Key, private *sm2sig.PrivateKey, err error) {
 	if err := p.checkProtector(protector); err != nil {
 		return k, nil, err
 	}
@@ -155,9 +162,11 @@ func (p *Province) Rotate(kind Kind, mirror string, protector keyfile.Protector,
 	draft := p.List.Draft.clone()
 	switch {
 	case mirror != "" && p.newest(kind, mirror).File == "":
-		return k, fmt.Errorf("no mirror %.40q has a key of this kind; `hutong province key list` shows all keys", mirror)
+		return k, fmt.Errorf("no mirror %.40q has a key of this kind; `hutong province key list` shows all keys",
+			mirror)
 	case kind == SubjectKey && len(draft.EarlierSubjectKeys) == list.MaxEarlierSubjectKeys:
-		return k, trust.Refuse(trust.TooLarge, "the trust list already has the maximum of %d earlier subject keys", list.MaxEarlierSubjectKeys)
+		return k, trust.Refuse(trust.TooLarge, "the trust list already has the maximum of %d earlier subject keys",
+			list.MaxEarlierSubjectKeys)
 	}
 	if k, _, err = p.addKey(kind, mirror, protector); err != nil {
 		return k, err

@@ -53,18 +53,21 @@ func loadTrustList(dir string, e *Enrollment, peers func() []national.Peer) (l *
 
 // A Draft holds the parts of the trust list that the operator chooses.
 type Draft struct {
-	Anchors            []list.Anchor        `json:"anchors"` // in ascending order of ID
-	OperatorStatusKeys []list.StatusKey     `json:"operatorStatusKeys"`
-	SubjectKeyDigest   trust.Digest         `json:"subjectKeyDigest,omitzero"`
-	EarlierSubjectKeys []trust.Digest       `json:"earlierSubjectKeys,omitzero"`
-	SupplyPoints       []string             `json:"supplyPoints"`
-	EncryptionKey      *sm2sig.PublicKey    `json:"encryptionKey,omitzero"`
-	ApprovalAbove      uint32               `json:"approvalAbove,omitzero"`
-	CompleteTypes      []string             `json:"completeTypes,omitzero"`
-	OpenedTypes        []string             `json:"openedTypes,omitzero"`
-	Counter            []list.CounterFields `json:"counter,omitzero"`    // in ascending order of type
-	Codes              []pattern.Pattern    `json:"codes,omitzero"`      // in ascending order of ID
-	Extensions         trust.Extensions     `json:"extensions,omitzero"` // no command sets them; they are kept from the list before
+	Anchors            []list.Anchor     `json:"anchors"` // in ascending order of ID
+	OperatorStatusKeys []list.StatusKey  `json:"operatorStatusKeys"`
+	SubjectKeyDigest   trust.Digest      `json:"subjectKeyDigest,omitzero"`
+	EarlierSubjectKeys []trust.Digest    `json:"earlierSubjectKeys,omitzero"`
+	SupplyPoints       []string          `json:"supplyPoints"`
+	EncryptionKey      *sm2sig.PublicKey `json:"encryptionKey,omitzero"`
+	ApprovalAbove      uint32            `json:"approvalAbove,omitzero"`
+	CompleteTypes      []string          `json:"completeTypes,omitzero"`
+	OpenedTypes        []string          `json:"openedTypes,omitzero"`
+	// in ascending order of type
+	Counter []list.CounterFields `json:"counter,omitzero"`
+	// in ascending order of ID
+	Codes []pattern.Pattern `json:"codes,omitzero"`
+	// no command sets them; they are kept from the list before
+	Extensions trust.Extensions `json:"extensions,omitzero"`
 }
 
 func (s *State) firstDraft() Draft {
@@ -95,7 +98,9 @@ func (d *Draft) find(id string) *list.Anchor {
 }
 
 func (d *Draft) insert(a list.Anchor) {
-	at, _ := slices.BinarySearchFunc(d.Anchors, a.ID, func(x list.Anchor, id string) int { return cmp.Compare(x.ID, id) })
+	at, _ := slices.BinarySearchFunc(d.Anchors, a.ID, func(x list.Anchor, id string) int {
+		return cmp.Compare(x.ID, id)
+	})
 	d.Anchors = slices.Insert(d.Anchors, at, a)
 }
 
@@ -118,7 +123,9 @@ func (l *TrustList) SetApprovalAbove(changes uint32, now trust.Time) error {
 // issues, which is likely a typing error, and to remove one that is not there.
 func (l *TrustList) SetComplete(types []string, complete bool, now trust.Time) error {
 	draft := l.Draft.clone()
-	stated := slices.DeleteFunc(slices.Clone(draft.CompleteTypes), func(t string) bool { return slices.Contains(types, t) })
+	stated := slices.DeleteFunc(slices.Clone(draft.CompleteTypes), func(t string) bool {
+		return slices.Contains(types, t)
+	})
 	for _, t := range types {
 		switch {
 		case !complete && !slices.Contains(draft.CompleteTypes, t):

@@ -75,7 +75,9 @@ func (s *State) hostsOf(m machine) []string {
 	if m.mirror == nil {
 		hosts = append(hosts, s.Hosts...)
 	}
-	return slices.DeleteFunc(union(hosts, nil), func(host string) bool { return host == "" || host == "0.0.0.0" || host == "::" })
+	return slices.DeleteFunc(union(hosts, nil), func(host string) bool {
+		return host == "" || host == "0.0.0.0" || host == "::"
+	})
 }
 
 // configOf returns the node.yaml of a machine.
@@ -98,10 +100,14 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 	if m.tlcp {
 		c.API.TLCP = new(tlcpcert.Paths)
 		c.API.Monitor = m.listenOn(m.API + monitorOffset)
-		if at, _ := netip.ParseAddrPort(c.API.Monitor); !at.Addr().IsLoopback() { // else the nodes may share a machine and their ports
+		// else the nodes may share a machine and their ports
+		if at, _ := netip.ParseAddrPort(c.API.Monitor); !at.Addr().IsLoopback() {
 			c.API.Monitor = fmt.Sprint("127.0.0.1:", m.API+monitorOffset)
 		}
-		c.API.Console = &config.Console{Listen: m.listenOn(cmp.Or(m.Console, m.API+consoleOffset)), TLCP: new(tlcpcert.Paths)}
+		c.API.Console = &config.Console{
+			Listen: m.listenOn(cmp.Or(m.Console, m.API+consoleOffset)),
+			TLCP:   new(tlcpcert.Paths),
+		}
 	}
 	sections := []string{m.name}
 	if m.mirror != nil {
@@ -133,14 +139,19 @@ func (p *Province) configOf(m machine, draft *draftSettings) ([]byte, error) {
 		_, err = config.Parse(text)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the configuration of %s is unusable; correct it in %s, section nodes.%[1]s: %[3]w", m.id, p.path(SettingsFile), err)
+		return nil, fmt.Errorf("the configuration of %s is unusable; correct it in %s, section nodes.%[1]s: %[3]w",
+			m.id, p.path(SettingsFile), err)
 	}
 	return text, nil
 }
 
 func (s *State) configureNode(c *config.Config, m machine) {
 	for i, n := range s.current() {
-		c.Cluster.Members = append(c.Cluster.Members, config.Member{ID: n.ID, Address: n.Member(), Joined: i >= s.Founding})
+		c.Cluster.Members = append(c.Cluster.Members, config.Member{
+			ID:      n.ID,
+			Address: n.Member(),
+			Joined:  i >= s.Founding,
+		})
 	}
 	c.Federation.Listen = m.listenOn(m.P2P)
 	if m.Listen != "" && m.ClusterHost == "" {
@@ -161,5 +172,7 @@ func allowed(ranges []string, machines ...machine) []string {
 		members = append(members, config.Member{Address: net.JoinHostPort(m.Host, "1")})
 	}
 	all := config.DefaultAllow(members)
-	return append(all, slices.DeleteFunc(slices.Clone(ranges), func(r string) bool { return slices.Contains(all, r) })...)
+	return append(all, slices.DeleteFunc(slices.Clone(ranges), func(r string) bool {
+		return slices.Contains(all, r)
+	})...)
 }

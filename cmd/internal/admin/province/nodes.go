@@ -47,7 +47,8 @@ const BasePort = 7100
 func Layout(hosts []string, base, n int) ([]Addresses, error) {
 	numbered := n > 0 && len(hosts) == 1
 	if n = cmp.Or(n, len(hosts)); n < 1 || (len(hosts) != 1 && len(hosts) != n) {
-		return nil, fmt.Errorf("laying out nodes: %d hosts for %d nodes, want one for all or one for each", len(hosts), n)
+		return nil, fmt.Errorf("laying out nodes: %d hosts for %d nodes, want one for all or one for each",
+			len(hosts), n)
 	}
 	if base < 1 || base+1000+n > 65535 {
 		return nil, fmt.Errorf("laying out nodes: base port %d, want 1 to %d", base, 65535-1000-n)
@@ -73,7 +74,8 @@ func Layout(hosts []string, base, n int) ([]Addresses, error) {
 // ListenOn sets the nodes' Listen addresses. own is empty, or has one entry for all nodes, or one for each.
 func ListenOn(nodes []Addresses, own []string) error {
 	if len(own) > 1 && len(own) != len(nodes) {
-		return fmt.Errorf("laying out nodes: %d addresses to listen on for %d nodes, want one for all or one for each", len(own), len(nodes))
+		return fmt.Errorf("laying out nodes: %d addresses to listen on for %d nodes, want one for all or one for each",
+			len(own), len(nodes))
 	}
 	for i := range nodes {
 		switch len(own) {
@@ -96,7 +98,8 @@ func checkHosts(host, listen string) error {
 		return fmt.Errorf("laying out nodes: host %.100q: %s", host, why)
 	}
 	if _, err := netip.ParseAddr(listen); listen != "" && err != nil {
-		return fmt.Errorf("laying out nodes: listen address %.100q: want an IP address of the machine, without a port", listen)
+		return fmt.Errorf("laying out nodes: listen address %.100q: want an IP address of the machine, without a port",
+			listen)
 	}
 	return nil
 }

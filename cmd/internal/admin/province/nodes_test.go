@@ -31,7 +31,8 @@ func TestOnePin(t *testing.T) {
 		cfg := w.installed(name)
 		b := trusttest.Must(bundle.Open(w.province.BundleFile(name)))
 		if cfg.Pin() != first.Digest || !bytes.Equal(b.Files[config.NationalFile], first.Raw) || b.National != 2 {
-			t.Errorf("%s pins %s and names list %d, want the first list %s and the number 2", name, cfg.Pin().Short(), b.National, first.Digest.Short())
+			t.Errorf("%s pins %s and names list %d, want the first list %s and the number 2",
+				name, cfg.Pin().Short(), b.National, first.Digest.Short())
 		}
 	}
 }
@@ -94,7 +95,8 @@ func TestRemoveNode(t *testing.T) {
 	p := w.province
 	gone := p.State.Nodes[1]
 	if _, err := p.RemoveNode(gone.ID, keyfile.Under("another")); err == nil || p.State.Nodes[1].Gone {
-		t.Errorf("RemoveNode() with a wrong passphrase = %v, the node gone: %v; want an error and no change", err, p.State.Nodes[1].Gone)
+		t.Errorf("RemoveNode() with a wrong passphrase = %v, the node gone: %v; want an error and no change",
+			err, p.State.Nodes[1].Gone)
 	}
 	request, err := p.RemoveNode(gone.ID, protector)
 	if err != nil {
@@ -104,7 +106,8 @@ func TestRemoveNode(t *testing.T) {
 		return slices.ContainsFunc(peers, func(n national.Peer) bool { return n.ID == gone.Peer })
 	}
 	if request != p.Digest || names(p.Request.Peers) || len(p.Request.Peers) != 2 {
-		t.Errorf("the new request %s names %v, want %s and the two that are left", request.Short(), p.Request.Peers, p.Digest.Short())
+		t.Errorf("the new request %s names %v, want %s and the two that are left",
+			request.Short(), p.Request.Peers, p.Digest.Short())
 	}
 	if l := w.sign(1, now); names(l.Peers) || len(l.Peers) != 2 {
 		t.Errorf("the next trust list names %v, want the two that are left", l.Peers)
@@ -131,9 +134,15 @@ func TestRemoveNode(t *testing.T) {
 	if added := p.State.Nodes[3]; added.ID == gone.ID {
 		t.Errorf("the node that was added has the id %s of the one that is gone", added.ID)
 	}
-	for i, test := range []struct{ id, want string }{{p.State.Nodes[0].ID, ""}, {p.State.Nodes[2].ID, ""}, {p.State.Nodes[3].ID, "only node"}, {"310000-9", "no node"}} {
+	for i, test := range []struct{ id, want string }{
+		{p.State.Nodes[0].ID, ""},
+		{p.State.Nodes[2].ID, ""},
+		{p.State.Nodes[3].ID, "only node"},
+		{"310000-9", "no node"},
+	} {
 		_, err := p.RemoveNode(test.id, protector)
-		if (test.want == "" && err != nil) || (test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want))) {
+		if (test.want == "" && err != nil) ||
+			(test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want))) {
 			t.Errorf("%d: RemoveNode(%s) = %v, want an error with %q", i, test.id, err, test.want)
 		}
 	}
@@ -183,8 +192,12 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if cfg.Cluster.Listen != "192.168.0.1:7101" || cfg.Federation.Listen != "192.168.0.1:7201" || cfg.API.Listen != "192.168.0.1:8101" || !cfg.Cluster.Bootstrap {
-		t.Errorf("the node that moved listens on %s, %s and %s, want 192.168.0.1 and its ports", cfg.Cluster.Listen, cfg.Federation.Listen, cfg.API.Listen)
+	if cfg.Cluster.Listen != "192.168.0.1:7101" ||
+		cfg.Federation.Listen != "192.168.0.1:7201" ||
+		cfg.API.Listen != "192.168.0.1:8101" ||
+		!cfg.Cluster.Bootstrap {
+		t.Errorf("the node that moved listens on %s, %s and %s, want 192.168.0.1 and its ports",
+			cfg.Cluster.Listen, cfg.Federation.Listen, cfg.API.Listen)
 	}
 	own := trusttest.Must(profile.Read(filepath.Join(p.Dir(), profile.File)))
 	if !slices.Equal(own.Nodes, p.URLs()) || own.Nodes[0] != "https://10.9.0.1:8101" {
@@ -207,7 +220,11 @@ func TestAllConfigurationsNameTheSameMembers(t *testing.T) {
 // api.allow has the nodes, because a request to a node's address comes from that address when it is made on its machine. It follows joins,
 // moves and removals, and the operator's own ranges stay.
 func TestAllowListFollowsNodes(t *testing.T) {
-	nodes := trusttest.Must(province.Layout([]string{"10.44.0.1", "10.44.0.2", "node3.sh.example", "2001:db8::4"}, 7100, 0))
+	nodes := trusttest.Must(province.Layout(
+		[]string{"10.44.0.1", "10.44.0.2", "node3.sh.example", "2001:db8::4"},
+		7100,
+		0,
+	))
 	w := newWorld(t, province.Options{Nodes: nodes, Allow: []string{"10.9.0.0/16"}})
 	w.join()
 	p := w.province

@@ -27,11 +27,16 @@ const SecretsFile = "secrets.json"
 
 // A Placement describes where the bundles are installed. The zero value means machines with the default paths.
 type Placement struct {
-	Container      bool   `json:"container,omitzero"`      // see bundle.InContainer
-	Kubernetes     string `json:"kubernetes,omitzero"`     // path of the province's copy of deploy/kubernetes/hutong.yaml
-	DataDir        string `json:"dataDir,omitzero"`        // as in node.yaml
-	PassphraseFile string `json:"passphraseFile,omitzero"` // likewise
-	KeyServer      string `json:"keyServer,omitzero"`      // likewise
+	// see bundle.InContainer
+	Container bool `json:"container,omitzero"`
+	// path of the province's copy of deploy/kubernetes/hutong.yaml
+	Kubernetes string `json:"kubernetes,omitzero"`
+	// as in node.yaml
+	DataDir string `json:"dataDir,omitzero"`
+	// likewise
+	PassphraseFile string `json:"passphraseFile,omitzero"`
+	// likewise
+	KeyServer string `json:"keyServer,omitzero"`
 }
 
 // Place remembers where the bundles are installed. clusterHosts are the current nodes' hosts in the cluster's private network: nil leaves
@@ -133,7 +138,12 @@ func (p *Province) openConfigKeys(protector keyfile.Protector) (keys []*sm2sig.P
 	return keys, nil
 }
 
-func (p *Province) writeBundles(due []*contents, protector keyfile.Protector, signers []*sm2sig.PrivateKey, now time.Time) ([]Packed, error) {
+func (p *Province) writeBundles(
+	due []*contents,
+	protector keyfile.Protector,
+	signers []*sm2sig.PrivateKey,
+	now time.Time,
+) ([]Packed, error) {
 	if len(due) == 0 {
 		return []Packed{}, nil
 	}
@@ -182,7 +192,10 @@ func (p *Province) encrypt(c *contents, encrypter *bundle.Encrypter, protector k
 		switch {
 		case !bundle.IsSecret(name, content):
 			continue
-		case encrypted && protector.KeyServer != nil && p.Placement.PassphraseFile != "" && strings.HasPrefix(name, "tlcp-api-"):
+		case encrypted &&
+			protector.KeyServer != nil &&
+			p.Placement.PassphraseFile != "" &&
+			strings.HasPrefix(name, "tlcp-api-"):
 			continue // the operator wants clients to connect while the key server is down
 		case encrypted && protector.KeyServer == nil && c.old != nil && slices.Contains(c.old.Origins, origin):
 			c.Files[name] = c.old.Files[name]
@@ -282,7 +295,8 @@ func (p *Province) StaleBundles() (names []string, _ error) {
 		packed := signedfile.Body(old.Files[config.File])
 		var was struct{ API struct{ Allow []string } }
 		if m.mirror != nil && yaml.Unmarshal(packed, &was) == nil {
-			draft.shared.API.Allow = was.API.Allow // the province's ranges are only a mirror's default when it is packed
+			// the province's ranges are only a mirror's default when it is packed
+			draft.shared.API.Allow = was.API.Allow
 		}
 		text, err := p.configOf(m, draft)
 		if err != nil {

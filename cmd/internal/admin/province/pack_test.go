@@ -42,8 +42,11 @@ func (w *world) wantFiles(name, want string) {
 
 func TestContentOfABundle(t *testing.T) {
 	w := newWorld(t, province.Options{})
-	w.write(province.SettingsFile, "\ufeffnodes:\r\n  all: {log: {level: warn}}\r\n  310000-2:\r\n    log: {level: debug}\r\n  typo: {}\r\n"+
-		"stores:\r\n- {dialect: adapter, address: 'https://store.example'}\r\n")
+	w.write(
+		province.SettingsFile,
+		"\ufeffnodes:\r\n  all: {log: {level: warn}}\r\n  310000-2:\r\n    log: {level: debug}\r\n  typo: {}\r\n"+
+			"stores:\r\n- {dialect: adapter, address: 'https://store.example'}\r\n",
+	)
 	trusttest.Must(w.province.ImportNational(w.signed()))
 	_, err := w.province.Pack(protector, time.Now(), nil)
 	if err == nil || !strings.Contains(err.Error(), "store-1.token") {
@@ -55,14 +58,18 @@ func TestContentOfABundle(t *testing.T) {
 		t.Error("Pack() accepts a wrong passphrase")
 	}
 	cfg := w.installed("node-1")
-	w.wantFiles("node-1", "audit-1.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem head-1.pem https-key.pem https.pem manifest.json "+
-		"national.json node.yaml operator-1.pem peer.pem secret-1.pem settings.json storage-1.pem store-1.token subject-1.pem")
+	w.wantFiles(
+		"node-1",
+		"audit-1.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem head-1.pem https-key.pem https.pem manifest.json "+
+			"national.json node.yaml operator-1.pem peer.pem secret-1.pem settings.json storage-1.pem store-1.token subject-1.pem",
+	)
 	got, err := keyfile.LoadSecret(cfg.Path("store-1.token"), keyfile.Protector{Passphrase: cfg.Keys.Passphrase})
 	if string(got) != token {
 		t.Errorf("the store's token = %q, %v, want %q", got, err, token)
 	}
 	if second := w.installed("node-2"); cfg.Log.Level != "warn" || second.Log.Level != "debug" {
-		t.Errorf("log levels = %s and %s, want that of all nodes and that of the second", cfg.Log.Level, second.Log.Level)
+		t.Errorf("log levels = %s and %s, want that of all nodes and that of the second",
+			cfg.Log.Level, second.Log.Level)
 	}
 	if got := w.province.UnusedSettings(); !slices.Equal(got, []string{"typo"}) {
 		t.Errorf("UnusedSettings() = %q, want typo", got)
@@ -78,7 +85,14 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	w.join()
 	p := w.province
 	before := w.bundle("node-1")
-	for _, kind := range []province.Kind{province.SubjectKey, province.EncryptionKey, province.StorageKey, province.AuditKey, province.SecretKey, province.ConfigKey} {
+	for _, kind := range []province.Kind{
+		province.SubjectKey,
+		province.EncryptionKey,
+		province.StorageKey,
+		province.AuditKey,
+		province.SecretKey,
+		province.ConfigKey,
+	} {
 		if _, err := p.Rotate(kind, "", keyfile.Under("wrong"), now); err == nil {
 			t.Errorf("Rotate(%s) accepts a wrong passphrase", kind)
 		}
@@ -92,10 +106,14 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	trusttest.Must(0, os.Remove(filepath.Join(p.Dir(), "keys/secret-1.pem"))) // destroyed
 	cfg := w.installed("node-1")
 	after := w.bundle("node-1")
-	w.wantFiles("node-1", "audit-2.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem encryption-2.pem head-1.pem https-key.pem https.pem "+
-		"manifest.json national.json node.yaml operator-1.pem peer.pem secret-2.pem settings.json storage-1.pem storage-2.pem subject-1.pem subject-2.pem")
+	w.wantFiles(
+		"node-1",
+		"audit-2.pem cluster-ca.pem cluster-key.pem cluster.pem encryption-1.pem encryption-2.pem head-1.pem https-key.pem https.pem "+
+			"manifest.json national.json node.yaml operator-1.pem peer.pem secret-2.pem settings.json storage-1.pem storage-2.pem subject-1.pem subject-2.pem",
+	)
 	if after.Serial <= before.Serial || !bytes.Equal(after.Files["head-1.pem"], before.Files["head-1.pem"]) {
-		t.Errorf("serial %d after %d, want a higher one and the same file for an unchanged key", after.Serial, before.Serial)
+		t.Errorf("serial %d after %d, want a higher one and the same file for an unchanged key",
+			after.Serial, before.Serial)
 	}
 	if !after.Keys[0].Equal(p.ConfigPublic()) || !after.SignedBy(before.Keys[0].ID()) {
 		t.Errorf("the bundle is signed by %v, want the new config key and the old one", after.Keys)
@@ -108,7 +126,8 @@ func TestRotationWritesOnlyWhatChanged(t *testing.T) {
 	cfg = w.installed("node-1")
 	cfg.Source.Pin = written[0].Pin
 	if opened, err := node.Check(cfg); !opened || err != nil || cfg.CheckSignature() != nil {
-		t.Errorf("Check() = %v, %v, and CheckSignature() = %v, want opened keys and a valid signature", opened, err, cfg.CheckSignature())
+		t.Errorf("Check() = %v, %v, and CheckSignature() = %v, want opened keys and a valid signature",
+			opened, err, cfg.CheckSignature())
 	}
 }
 
@@ -125,9 +144,15 @@ func TestBundleOfAMirror(t *testing.T) {
 	trusttest.Must(p.PutMirror(who, protector))
 	cfg := w.installed("pudong")
 	member := w.installed("node-1")
-	w.wantFiles("pudong", "audit-1.pem https-key.pem https.pem manifest.json mirror.token national.json node.yaml settings.json storage-1.pem upstream-ca.pem")
-	if !slices.Equal(cfg.Mirror.Home, p.URLs()) || !strings.HasPrefix(cfg.Mirror.Home[0], "https://") || cfg.API.Region != "310000" {
-		t.Errorf("the mirror has the home %q and the region %q, want the nodes by HTTPS and the province", cfg.Mirror.Home, cfg.API.Region)
+	w.wantFiles(
+		"pudong",
+		"audit-1.pem https-key.pem https.pem manifest.json mirror.token national.json node.yaml settings.json storage-1.pem upstream-ca.pem",
+	)
+	if !slices.Equal(cfg.Mirror.Home, p.URLs()) ||
+		!strings.HasPrefix(cfg.Mirror.Home[0], "https://") ||
+		cfg.API.Region != "310000" {
+		t.Errorf("the mirror has the home %q and the region %q, want the nodes by HTTPS and the province",
+			cfg.Mirror.Home, cfg.API.Region)
 	}
 	if err := mirror.Check(cfg); err != nil {
 		t.Errorf("Check() = %v", err)
@@ -140,17 +165,29 @@ func TestBundleOfAMirror(t *testing.T) {
 	// The cluster accepts only certificates of its own CA, for clients and servers.
 	roots := x509.NewCertPool()
 	roots.AddCert(trusttest.Must(keydir.Parse(member.Cluster.TLS.CA, clustertls.Parse))[0])
-	for file, want := range map[string]bool{member.Cluster.TLS.Certificate: true, member.API.TLS.Certificate: false, cfg.API.TLS.Certificate: false} {
+	for file, want := range map[string]bool{
+		member.Cluster.TLS.Certificate: true,
+		member.API.TLS.Certificate:     false,
+		cfg.API.TLS.Certificate:        false,
+	} {
 		leaf := trusttest.Must(keydir.Parse(file, clustertls.Parse))[0]
 		_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
-		if (err == nil) != want || (len(leaf.URIs) > 0) != want || slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth) != want {
-			t.Errorf("%s under the cluster's CA = %v, with the names %v; want it to pass for a member: %v", file, err, leaf.URIs, want)
+		if (err == nil) != want ||
+			(len(leaf.URIs) > 0) != want ||
+			slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth) != want {
+			t.Errorf("%s under the cluster's CA = %v, with the names %v; want it to pass for a member: %v",
+				file, err, leaf.URIs, want)
 		}
 	}
 
 	token := func() string {
 		cfg := w.installed("pudong")
-		return string(trusttest.Must(keyfile.LoadSecret(cfg.Mirror.TokenFile, keyfile.Protector{Passphrase: cfg.Keys.Passphrase})))
+		return string(
+			trusttest.Must(keyfile.LoadSecret(
+				cfg.Mirror.TokenFile,
+				keyfile.Protector{Passphrase: cfg.Keys.Passphrase},
+			)),
+		)
 	}
 	first := token()
 	who.SubjectKeys = true
@@ -202,7 +239,8 @@ func TestKubernetes(t *testing.T) {
 	w.province = trusttest.Must(province.Load(p.Dir()))
 	cfg := w.installed("node-2")
 	if cfg.API.Listen != "0.0.0.0:8100" || !strings.HasPrefix(cfg.Self().Address, "hutong-1.") {
-		t.Errorf("the second node is at %s and listens on %s, want its pod and port 8100", cfg.Self().Address, cfg.API.Listen)
+		t.Errorf("the second node is at %s and listens on %s, want its pod and port 8100",
+			cfg.Self().Address, cfg.API.Listen)
 	}
 	if err := p.Place(province.Placement{}, []string{"a"}); err == nil {
 		t.Error("Place(too few hosts) = nil, want an error")
@@ -219,7 +257,8 @@ func TestCreateAmongOtherFiles(t *testing.T) {
 		t.Errorf("Create() beside another request = %v, want a refusal", err)
 	}
 	trusttest.Must(0, os.Remove(filepath.Join(dir, province.RequestFile)))
-	if _, err := province.Create(dir, keyfile.Protector{}, o); err == nil || province.Exists(dir) { // it fails at the first key
+	// it fails at the first key
+	if _, err := province.Create(dir, keyfile.Protector{}, o); err == nil || province.Exists(dir) {
 		t.Fatalf("Create() without a passphrase = %v, want an error and no key directory", err)
 	}
 	trusttest.Must(0, os.WriteFile(filepath.Join(dir, "keys", "list-1.pem"), []byte("half"), 0o600))

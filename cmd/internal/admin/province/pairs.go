@@ -120,10 +120,18 @@ func (t TLCP) privateCA(protector keyfile.Protector, now time.Time) (*tlcpcert.A
 			return &tlcpcert.Authority{Key: key, Certificate: c}, nil
 		}
 	}
-	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s", TLCPCAFile, tlcpCAKey)
+	return nil, fmt.Errorf("opening the CA of the cluster: no certificate in %s is for the key in %s",
+		TLCPCAFile, tlcpCAKey)
 }
 
-func writePair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Subject, protector keyfile.Protector, now time.Time) error {
+func writePair(
+	dir string,
+	ca *tlcpcert.Authority,
+	file string,
+	s tlcpcert.Subject,
+	protector keyfile.Protector,
+	now time.Time,
+) error {
 	sign, encrypt, err := pairKeys(file, protector)
 	if err != nil {
 		return err
@@ -140,7 +148,14 @@ func pairKeys(file string, protector keyfile.Protector) (sign, encrypt *sm2sig.P
 	return sign, encrypt, err
 }
 
-func certifyPair(dir string, ca *tlcpcert.Authority, file string, s tlcpcert.Subject, keys tlcpcert.Request, now time.Time) error {
+func certifyPair(
+	dir string,
+	ca *tlcpcert.Authority,
+	file string,
+	s tlcpcert.Subject,
+	keys tlcpcert.Request,
+	now time.Time,
+) error {
 	if err := checkNotRevoked(dir, file, keys.Sign.ID(), keys.Encrypt.ID()); err != nil {
 		return err
 	}

@@ -33,7 +33,13 @@ func (p *Province) RotatePeer(node string, protector keyfile.Protector) (*Rotati
 	}
 	file := peerFile(i, n.PeerKeys+1)
 	if n.NextPeer != "" {
-		return nil, fmt.Errorf("rotating the peer key of %s: %s is already replacing %s; once a published list names it, run `hutong province key drop %s`", node, file, n.Peer, node)
+		return nil, fmt.Errorf(
+			"rotating the peer key of %s: %s is already replacing %s; once a published list names it, run `hutong province key drop %s`",
+			node,
+			file,
+			n.Peer,
+			node,
+		)
 	}
 	if err := p.checkProtector(protector); err != nil {
 		return nil, err
@@ -55,8 +61,12 @@ func (p *Province) FinishPeer(node string, protector keyfile.Protector) (*Rotati
 	if n.NextPeer == "" {
 		return nil, fmt.Errorf("finishing the rotation of %s: none was started", node)
 	}
-	if p.List.Last() == nil || !slices.ContainsFunc(p.List.Last().Peers, func(l national.Peer) bool { return l.ID == n.NextPeer }) {
-		return nil, fmt.Errorf("finishing the rotation of %s: no published trust list names its new peer; run `hutong province publish` first", node)
+	if p.List.Last() == nil ||
+		!slices.ContainsFunc(p.List.Last().Peers, func(l national.Peer) bool { return l.ID == n.NextPeer }) {
+		return nil, fmt.Errorf(
+			"finishing the rotation of %s: no published trust list names its new peer; run `hutong province publish` first",
+			node,
+		)
 	}
 	n.Peer = n.NextPeer
 	n.NextPeer = ""

@@ -30,8 +30,13 @@ func (p *Province) importNational(raw []byte, repin bool) (*national.Document, e
 	}
 	pin := p.Pin.IsZero() || p.replacesPinned(d)
 	if pin && !repin {
-		return nil, trust.Refuse(trust.NotPinned, "national list %d has digest %s, but the bundles pin %s, a conflicting list; if the coordinator dropped that list before any node had it, repeat with --repin",
-			d.Sequence, d.Digest.Short(), p.Pin.Short())
+		return nil, trust.Refuse(
+			trust.NotPinned,
+			"national list %d has digest %s, but the bundles pin %s, a conflicting list; if the coordinator dropped that list before any node had it, repeat with --repin",
+			d.Sequence,
+			d.Digest.Short(),
+			p.Pin.Short(),
+		)
 	}
 	if err := p.saveNational(d); err != nil {
 		return nil, err
@@ -55,7 +60,11 @@ func (p *Province) pinned() ([]byte, error) {
 	}
 	d, err := keydir.Parse(p.path(pinnedFile), national.Read)
 	if err != nil || d.Digest != p.Pin {
-		return nil, fmt.Errorf("%s is not the national list %s that the cluster starts from; repeat `hutong province join` with that list, or restore the file", p.path(pinnedFile), p.Pin.Short())
+		return nil, fmt.Errorf(
+			"%s is not the national list %s that the cluster starts from; repeat `hutong province join` with that list, or restore the file",
+			p.path(pinnedFile),
+			p.Pin.Short(),
+		)
 	}
 	return d.Raw, nil
 }

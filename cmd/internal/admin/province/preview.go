@@ -30,7 +30,10 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 		old = &before.List
 	}
 	entry, _ := n.Province(d.Province)
-	preview := &signing.Preview{Title: phrase.New("trust list %d of %s", d.Number, d.Province), NextUpdate: d.NextUpdate}
+	preview := &signing.Preview{
+		Title:      phrase.New("trust list %d of %s", d.Number, d.Province),
+		NextUpdate: d.NextUpdate,
+	}
 	changes := review.Compare(old, &d.List)
 	types := n.Types()
 	preview.Changes = review.NameTypes(types, changes.Lines())
@@ -47,7 +50,8 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 	}
 	for _, c := range d.Counter {
 		if t, _ := types.Find(c.Type); t.Sensitive && !slices.Contains(d.OpenedTypes, c.Type) {
-			warn("%s is sensitive, so no counter sees its fields at once; `hutong province set open` changes that", types.Label(c.Type))
+			warn("%s is sensitive, so no counter sees its fields at once; `hutong province set open` changes that",
+				types.Label(c.Type))
 		}
 	}
 	for _, p := range d.Codes {
@@ -68,18 +72,22 @@ func Review(before, d *list.Document, n *national.Document, now trust.Time) *sig
 		}
 	}
 	expiring := evaluated.Indexed().Expiring(max(now.Add(list.ExpiryWarning), d.NextUpdate))
-	slices.SortStableFunc(expiring, func(a, b *list.Anchored) int { return cmp.Compare(a.Certificate.NotAfter, b.Certificate.NotAfter) })
+	slices.SortStableFunc(expiring, func(a, b *list.Anchored) int {
+		return cmp.Compare(a.Certificate.NotAfter, b.Certificate.NotAfter)
+	})
 	for i, a := range expiring {
 		if i == fewExpiring {
 			warn("%d more certificates expire soon", len(expiring)-i)
 			break
 		}
-		warn("expires soon, so list a renewed certificate with `hutong province anchor import --renews`: %s until %s", a.ID, a.Certificate.NotAfter)
+		warn("expires soon, so list a renewed certificate with `hutong province anchor import --renews`: %s until %s",
+			a.ID, a.Certificate.NotAfter)
 	}
 	for _, a := range d.Anchors {
 		for _, other := range n.Provinces {
 			if a.Status == list.Granted && other.Code != d.Province && strings.HasPrefix(a.Name, other.NameZH) {
-				warn("check this name before you sign: %s is named %s, which suggests %s (%s)", a.ID, a.Name, other.NameZH, other.Code)
+				warn("check this name before you sign: %s is named %s, which suggests %s (%s)",
+					a.ID, a.Name, other.NameZH, other.Code)
 			}
 		}
 	}

@@ -67,11 +67,15 @@ type State struct {
 
 	AuditReaders []string `json:"auditReaders"` // as audit.readers
 
-	TLCPConnections     []Connection `json:"tlcpConnections,omitzero"`     // the connections that use TLCP
-	Hosts               []string     `json:"hosts,omitzero"`               // further names in the nodes' certificates for HTTP, such as a load balancer's
-	PlainHTTP           bool         `json:"plainHttp,omitzero"`           // the nodes serve HTTP in clear, unless they use TLCP for it
-	SignedConfiguration bool         `json:"signedConfiguration,omitzero"` // each node.yaml is signed
-	Placement           Placement    `json:"placement,omitzero"`
+	// the connections that use TLCP
+	TLCPConnections []Connection `json:"tlcpConnections,omitzero"`
+	// further names in the nodes' certificates for HTTP, such as a load balancer's
+	Hosts []string `json:"hosts,omitzero"`
+	// the nodes serve HTTP in clear, unless they use TLCP for it
+	PlainHTTP bool `json:"plainHttp,omitzero"`
+	// each node.yaml is signed
+	SignedConfiguration bool      `json:"signedConfiguration,omitzero"`
+	Placement           Placement `json:"placement,omitzero"`
 
 	Serial uint64 `json:"serial,omitzero"` // of the newest bundles; zero before the first
 	// Pin is the digest of the national list that the cluster starts from. It is part of the cluster's identity.
@@ -114,7 +118,8 @@ func Load(dir string) (*Province, error) {
 		return nil, fmt.Errorf("loading %s: %w", dir, keydir.Remedy(err, ""))
 	}
 	if err := p.loadNational(); err != nil {
-		return nil, fmt.Errorf("loading %s: %v; delete %s and import the list again: `hutong province join FILE`", dir, err, NationalFile)
+		return nil, fmt.Errorf("loading %s: %v; delete %s and import the list again: `hutong province join FILE`",
+			dir, err, NationalFile)
 	}
 	return p, nil
 }

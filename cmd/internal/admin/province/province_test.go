@@ -39,15 +39,22 @@ func TestNodesCanBeLoaded(t *testing.T) {
 			t.Errorf("config.Load(%s) = %v", path, err)
 			continue
 		}
-		if c.Code() != shanghai || c.Pin() != w.province.National.Digest || c.Self().ID != w.province.State.Nodes[i].ID {
+		if c.Code() != shanghai ||
+			c.Pin() != w.province.National.Digest ||
+			c.Self().ID != w.province.State.Nodes[i].ID {
 			t.Errorf("%s = %+v, want this province, the list's digest and node %d's id", path, c, i+1)
 		}
 		c.Keys.Passphrase = []byte(trusttest.Must(w.province.Passphrase("", protector)))
 		if opened, err := node.Check(c); !opened || err != nil {
 			t.Errorf("Check(%s) = %v, %v, want opened keys", path, opened, err)
 		}
-		if c.API.TLS == nil || c.Keys.Audit == "" || len(c.Keys.Storage) != 1 || len(c.Keys.Encryption) != 1 || w.province.List.Draft.EncryptionKey == nil {
-			t.Errorf("%s has HTTPS %v and the keys %+v, want HTTPS and audit, storage and encryption keys", path, c.API.TLS, c.Keys)
+		if c.API.TLS == nil ||
+			c.Keys.Audit == "" ||
+			len(c.Keys.Storage) != 1 ||
+			len(c.Keys.Encryption) != 1 ||
+			w.province.List.Draft.EncryptionKey == nil {
+			t.Errorf("%s has HTTPS %v and the keys %+v, want HTTPS and audit, storage and encryption keys",
+				path, c.API.TLS, c.Keys)
 		}
 		if lines := strings.Count(string(c.Source.Text), "\n"); lines > 12 {
 			t.Errorf("%s has %d lines, want about ten:\n%s", path, lines, c.Source.Text)
@@ -55,8 +62,10 @@ func TestNodesCanBeLoaded(t *testing.T) {
 	}
 	c, _ := config.Load(written[1])
 	got := c.Cluster.Members[1]
-	if got.Address != "node2.sh.example:7100" || c.Federation.Listen != "node2.sh.example:7200" ||
-		w.province.State.Nodes[1].Multiaddr() != "/dns/node2.sh.example/tcp/7200" || c.API.Listen != "node2.sh.example:8100" {
+	if got.Address != "node2.sh.example:7100" ||
+		c.Federation.Listen != "node2.sh.example:7200" ||
+		w.province.State.Nodes[1].Multiaddr() != "/dns/node2.sh.example/tcp/7200" ||
+		c.API.Listen != "node2.sh.example:8100" {
 		t.Errorf("second member = %+v with API %s, want ports 7100, 7200 and 8100 of its host", got, c.API.Listen)
 	}
 	got = c.Cluster.Members[2]
@@ -123,7 +132,10 @@ func TestAnAnchorThatCounts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(preview.Warnings) != 0 || !slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool { return strings.HasPrefix(s, "+ anchor 310000-police-1: 上海市公安局") }) {
+	if len(preview.Warnings) != 0 ||
+		!slices.ContainsFunc(trusttest.English(preview.Changes), func(s string) bool {
+			return strings.HasPrefix(s, "+ anchor 310000-police-1: 上海市公安局")
+		}) {
 		t.Errorf("Preview() = %+v, want the anchor added and nothing refused", preview)
 	}
 	if s, err := w.province.List.Sign(w.province.ListKeyFile(2), protector, now, 7); err != nil || s.Complete {
@@ -148,7 +160,10 @@ func TestAnAnchorThatCounts(t *testing.T) {
 		t.Fatalf("Evaluate() = %d anchors, refused %+v, want the CA and the issuer", len(e.Anchors), e.Refused)
 	}
 	issuer := e.Anchors[1]
-	if len(issuer.Path) != 3 || !issuer.IssuesType(licence) || !issuer.AllowsFormat("HT1") || issuer.Certificate.OrganizationCode() != police {
+	if len(issuer.Path) != 3 ||
+		!issuer.IssuesType(licence) ||
+		!issuer.AllowsFormat("HT1") ||
+		issuer.Certificate.OrganizationCode() != police {
 		t.Errorf("anchor = %+v, want a path over the CA to the root and the grant", issuer.Anchor)
 	}
 	if issuer.Certificate.KeyID() != a.CredentialKey.ID() || issuer.StatusKeys[0].Key.ID() != a.StatusKey.ID() {
@@ -191,7 +206,9 @@ func TestAnchorAddWarnsEarly(t *testing.T) {
 		t.Fatalf("AnchorAdd(forced) = %v", err)
 	}
 	preview, err := w.province.List.Preview(now, 7)
-	if err != nil || len(preview.Warnings) != 1 || !strings.Contains(preview.Warnings[0].String(), ": "+string(trust.OverClaim)+": ") {
+	if err != nil ||
+		len(preview.Warnings) != 1 ||
+		!strings.Contains(preview.Warnings[0].String(), ": "+string(trust.OverClaim)+": ") {
 		t.Errorf("Preview(forced) = %+v, %v, want the anchor among the refused", preview, err)
 	}
 	_, err = w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}}, protector, now)
@@ -222,7 +239,10 @@ func TestTheftNamesTheAnchorsOfTheKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	listed, err := w.province.List.Anchors(now + 1)
-	if err != nil || !slices.ContainsFunc(listed, func(a province.ListedAnchor) bool { return a.ID == "shared" && a.StolenKeyOf == "police" }) {
+	if err != nil ||
+		!slices.ContainsFunc(listed, func(a province.ListedAnchor) bool {
+			return a.ID == "shared" && a.StolenKeyOf == "police"
+		}) {
 		t.Errorf("Anchors() = %+v, %v, want shared marked with the stolen key of police", listed, err)
 	}
 }
@@ -231,7 +251,12 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	raw, _ := w.issuer("police")
-	_, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Since: now - 1000}, protector, now)
+	_, err := w.province.List.AddAnchor(
+		raw,
+		province.AnchorGrant{Types: []string{licence}, Since: now - 1000},
+		protector,
+		now,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -243,7 +268,10 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	if _, err := w.province.List.ChangeAnchor("police", province.AnchorChange{Status: list.Granted}, now); err == nil {
 		t.Error("AnchorChange(granted → granted) = nil, want an error")
 	}
-	_, err = w.province.List.ChangeAnchor("police", province.AnchorChange{Status: list.Withdrawn, Since: now - 1000}, now)
+	_, err = w.province.List.ChangeAnchor("police", province.AnchorChange{
+		Status: list.Withdrawn,
+		Since:  now - 1000,
+	}, now)
 	if err == nil {
 		t.Error("AnchorChange(since the grant itself) = nil, want an error")
 	}
@@ -267,7 +295,13 @@ func TestAnchorChangeKeepsThePast(t *testing.T) {
 	}
 	e := list.Evaluate(second, w.province.Entry(), w.province.National.Roots)
 	a := e.Anchors[slices.IndexFunc(e.Anchors, func(a *list.Anchored) bool { return a.ID == "police" })]
-	for at, want := range map[trust.Time]list.Status{now - 1001: "", now - 1000: list.Granted, now: list.Suspended, now + 1: list.Granted, now + 2: list.Withdrawn} {
+	for at, want := range map[trust.Time]list.Status{
+		now - 1001: "",
+		now - 1000: list.Granted,
+		now:        list.Suspended,
+		now + 1:    list.Granted,
+		now + 2:    list.Withdrawn,
+	} {
 		if got, _, _ := a.StatusAt(at); got != want {
 			t.Errorf("StatusAt(%v) = %q, want %q", at, got, want)
 		}
@@ -321,14 +355,24 @@ func TestOperatorSigns(t *testing.T) {
 	w := newWorld(t, province.Options{})
 	w.join()
 	raw, a := w.issuer("police")
-	anchor, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator, Coverage: list.CoverageNone}, protector, now)
+	anchor, err := w.province.List.AddAnchor(
+		raw,
+		province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator, Coverage: list.CoverageNone},
+		protector,
+		now,
+	)
 	if err != nil || len(anchor.StatusKeys) != 0 || anchor.StatusCoverage.Kind != list.CoverageNone {
 		t.Fatalf("AnchorAdd(operator) = %+v, %v, want no status key and no coverage", anchor, err)
 	}
 	d := w.sign(1, now)
 	operator := d.OperatorStatusKeys[0].Key.ID()
 	counter := statuslog.NewCounter(&d.List)
-	err = counter.CheckSigner(statuslog.LeafMeta{Province: d.Province, KeyID: operator, Authority: police, Operator: true})
+	err = counter.CheckSigner(statuslog.LeafMeta{
+		Province:  d.Province,
+		KeyID:     operator,
+		Authority: police,
+		Operator:  true,
+	})
 	if err != nil {
 		t.Errorf("CheckSigner(operator) = %v", err)
 	}
@@ -413,7 +457,10 @@ func TestNodesHaveCertificates(t *testing.T) {
 			t.Fatal(err)
 		}
 		if early, err := open(); err != nil || early.CheckValidity() == nil {
-			t.Errorf("Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and Ended() to say so", err)
+			t.Errorf(
+				"Open(a certificate that begins tomorrow) = %v, and it counts as good: want it opened, and Ended() to say so",
+				err,
+			)
 		}
 		if err := w.province.Renew(protector, time.Now().Add(time.Duration(i+1)*10*time.Minute)); err != nil {
 			t.Fatal(err)

@@ -52,7 +52,13 @@ func IsDir(dir string) bool { return keydir.Exists(filepath.Join(dir, stateFile)
 func (f *Publication) Write(path string) error {
 	none := new(list.Document)
 	text, err := json.Marshal(publicationFile{
-		1, f.Province, f.National.Raw, cmp.Or(f.List, none).Raw, cmp.Or(f.Signing, none).Raw, cmp.Or(f.Settings, new(settings.Signed)).Raw, f.Partial,
+		1,
+		f.Province,
+		f.National.Raw,
+		cmp.Or(f.List, none).Raw,
+		cmp.Or(f.Signing, none).Raw,
+		cmp.Or(f.Settings, new(settings.Signed)).Raw,
+		f.Partial,
 	})
 	if err != nil {
 		return err
@@ -75,7 +81,11 @@ func ReadPublication(path string) (*Publication, error) {
 	}
 	f, ok := file.parse()
 	if err != nil || !ok {
-		return nil, trust.Refuse(trust.Malformed, "%s is damaged or not a publication; write one with `hutong province publish --out FILE`", path)
+		return nil, trust.Refuse(
+			trust.Malformed,
+			"%s is damaged or not a publication; write one with `hutong province publish --out FILE`",
+			path,
+		)
 	}
 	return f, nil
 }
@@ -105,9 +115,10 @@ func (file *publicationFile) parse() (f *Publication, ok bool) {
 func (f *Publication) Quorum() signing.Quorum {
 	entry, _ := f.National.Province(f.Province)
 	return signing.Quorum{
-		Keys:        entry.ListKeys,
-		Threshold:   entry.ListThreshold,
-		Description: fmt.Sprintf("a list key of %s in national list %d; name another with --key", entry.Code, f.National.Sequence),
+		Keys:      entry.ListKeys,
+		Threshold: entry.ListThreshold,
+		Description: fmt.Sprintf("a list key of %s in national list %d; name another with --key",
+			entry.Code, f.National.Sequence),
 	}
 }
 

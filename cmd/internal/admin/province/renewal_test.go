@@ -20,17 +20,28 @@ func TestAdmittingAgainRenewsTheRootAndTheCA(t *testing.T) {
 
 	for range 2 { // the second time nothing is due
 		c := trusttest.Must(coordinator.Load(filepath.Join(w.dir, "national")))
-		renewed := trusttest.Must(certs.Parse(trusttest.Must(c.Admit(request, coordinator.Terms{}, protector, now+5*year)).Entry.CACertificate))
+		renewed := trusttest.Must(
+			certs.Parse(
+				trusttest.Must(c.Admit(request, coordinator.Terms{}, protector, now+5*year)).Entry.CACertificate,
+			),
+		)
 		if len(c.Draft.Roots) != 2 {
 			t.Fatalf("the draft has %d roots, want the old certificate and the new", len(c.Draft.Roots))
 		}
-		roots := []*certs.Certificate{trusttest.Must(certs.Parse(c.Draft.Roots[0])), trusttest.Must(certs.Parse(c.Draft.Roots[1]))}
+		roots := []*certs.Certificate{
+			trusttest.Must(certs.Parse(c.Draft.Roots[0])),
+			trusttest.Must(certs.Parse(c.Draft.Roots[1])),
+		}
 		pool := certs.NewPool(roots, []*certs.Certificate{renewed})
 		old := trusttest.Must(certs.Parse(first))
 		if _, err := pool.Path(old, certs.PathOptions{At: now, FirstIsCertificateIssuer: true}, nil); err != nil {
 			t.Errorf("Path(the old CA, at the founding) = %v", err)
 		}
-		_, err := pool.Path(old, certs.PathOptions{At: now + 14*year, FirstIsCertificateIssuer: true, Renewed: true}, nil)
+		_, err := pool.Path(old, certs.PathOptions{
+			At:                       now + 14*year,
+			FirstIsCertificateIssuer: true,
+			Renewed:                  true,
+		}, nil)
 		if err != nil {
 			t.Errorf("Path(the renewal of the old CA, after 14 years) = %v", err)
 		}

@@ -50,12 +50,17 @@ func (r *Request) check() error {
 		return trust.Refuse(trust.Malformed, "request: caKey is missing")
 	}
 	if len(r.ListKeys) == 0 || len(r.HeadKeys) == 0 || r.ListThreshold < 1 || r.ListThreshold > len(r.ListKeys) {
-		return trust.Refuse(trust.Contradiction, "request: threshold %d with %d list keys and %d head keys", r.ListThreshold, len(r.ListKeys), len(r.HeadKeys))
+		return trust.Refuse(trust.Contradiction, "request: threshold %d with %d list keys and %d head keys",
+			r.ListThreshold, len(r.ListKeys), len(r.HeadKeys))
 	}
-	for role, keys := range map[national.Role][]national.Key{national.RoleList: r.ListKeys, national.RoleHead: r.HeadKeys} {
+	for role, keys := range map[national.Role][]national.Key{
+		national.RoleList: r.ListKeys,
+		national.RoleHead: r.HeadKeys,
+	} {
 		for _, k := range keys {
 			if !k.Proves(role, r.Code) {
-				return trust.Refuse(trust.BadSignature, "request: key %s has no valid proof for role %s of %s", k.Key.ID().Short(), role, r.Code)
+				return trust.Refuse(trust.BadSignature, "request: key %s has no valid proof for role %s of %s",
+					k.Key.ID().Short(), role, r.Code)
 			}
 		}
 	}

@@ -89,7 +89,9 @@ func (t TLCP) nodePairs() iter.Seq2[string, *tlcp.Peer] {
 func (t TLCP) Issued(name string) ([]*tlcp.Peer, error) {
 	pairs, err := t.registered()
 	names := []string{name, tlcpnodes.Subject(t.p.Code, name).Name}
-	pairs = slices.DeleteFunc(pairs, func(p *tlcp.Peer) bool { return !slices.Contains(names, tlcpnodes.NameOf(p.Sign)) })
+	pairs = slices.DeleteFunc(pairs, func(p *tlcp.Peer) bool {
+		return !slices.Contains(names, tlcpnodes.NameOf(p.Sign))
+	})
 	if err == nil && len(pairs) == 0 {
 		err = fmt.Errorf("%s has no pair with the name %.100q", filepath.Join(t.p.dir, issuedDir), name)
 	}
@@ -164,7 +166,8 @@ func checkNotRevoked(dir, owner string, keys ...trust.KeyID) error {
 		return err
 	}
 	if slices.ContainsFunc(keys, func(k trust.KeyID) bool { return slices.Contains(trusted.Revoked, k) }) {
-		return fmt.Errorf("a key for %s is revoked; its owner must delete both key files, so that new keys are made", owner)
+		return fmt.Errorf("a key for %s is revoked; its owner must delete both key files, so that new keys are made",
+			owner)
 	}
 	return nil
 }

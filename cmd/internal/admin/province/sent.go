@@ -72,7 +72,9 @@ func (l *TrustList) Behind(d *list.Document) bool {
 // knows reports whether this directory began the list d, and d is the last published list or a later one.
 func (l *TrustList) knows(d *list.Document) bool {
 	pending, _ := l.BeingSigned()
-	return l.wasSent(d) || (l.Last() != nil && l.Last().Digest == d.Digest) || (pending != nil && pending.Digest == d.Digest)
+	return l.wasSent(d) ||
+		(l.Last() != nil && l.Last().Digest == d.Digest) ||
+		(pending != nil && pending.Digest == d.Digest)
 }
 
 // Confirmed records that a node has d, which may be nil. It does nothing unless this directory began d and d has its signatures.

@@ -58,7 +58,12 @@ func (p *Province) SignedByCurrentKey(s *settings.Signed) bool {
 }
 
 // SignSettings signs and stores the content of d, under a number above the directory's last one and above inForce.
-func (p *Province) SignSettings(d settings.Document, inForce uint64, protector keyfile.Protector, now trust.Time) (*settings.Signed, error) {
+func (p *Province) SignSettings(
+	d settings.Document,
+	inForce uint64,
+	protector keyfile.Protector,
+	now trust.Time,
+) (*settings.Signed, error) {
 	last, err := p.LastSettings()
 	if err != nil {
 		return nil, err
@@ -68,7 +73,10 @@ func (p *Province) SignSettings(d settings.Document, inForce uint64, protector k
 		inForce = max(inForce, last.Number)
 	}
 	if inForce >= strictjson.MaxInteger {
-		return nil, trust.Refuse(trust.TooLarge, "the province settings have the highest number, so the config key was stolen; run `hutong province key rotate config`")
+		return nil, trust.Refuse(
+			trust.TooLarge,
+			"the province settings have the highest number, so the config key was stolen; run `hutong province key rotate config`",
+		)
 	}
 	key, err := p.ConfigKey(protector)
 	if err != nil {
@@ -106,7 +114,9 @@ func (p *Province) SignedSettings(protector keyfile.Protector) ([]byte, error) {
 	if last != nil {
 		drafted := byEntry(d.Access)
 		d.Shared = last.Shared
-		d.Access = slices.DeleteFunc(last.Access, func(e access.Principal) bool { return drafted[e.Entry()].Name == "" })
+		d.Access = slices.DeleteFunc(last.Access, func(e access.Principal) bool {
+			return drafted[e.Entry()].Name == ""
+		})
 	}
 	signed, err := p.SignSettings(d, 0, protector, trust.TimeOf(time.Now()))
 	if err != nil {
@@ -135,7 +145,9 @@ func (p *Province) DropRemoved(removals []api.Removal) ([]api.Removal, error) {
 		return nil, err
 	}
 	drafted := byEntry(all)
-	applied := slices.DeleteFunc(slices.Clone(removals), func(r api.Removal) bool { return drafted[r.Entry].Name == "" })
+	applied := slices.DeleteFunc(slices.Clone(removals), func(r api.Removal) bool {
+		return drafted[r.Entry].Name == ""
+	})
 	if len(applied) == 0 {
 		return nil, nil
 	}
@@ -185,7 +197,10 @@ func DescribeAccess(e access.Principal) string {
 			parts = append(parts, flag.name)
 		}
 	}
-	parts = append(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), e.Digest[:min(len(e.Digest), minKeyPrefix)])
+	parts = append(
+		slices.DeleteFunc(parts, func(s string) bool { return s == "" }),
+		e.Digest[:min(len(e.Digest), minKeyPrefix)],
+	)
 	return strconv.Quote(e.Name) + " (" + strings.Join(parts, ", ") + ")"
 }
 

@@ -15,7 +15,9 @@ import (
 )
 
 // ErrNoListKey is returned when a list must be signed and the directory has no list key.
-var ErrNoListKey = errors.New("no list key is in the key directory; name one with --key, or write the list for another machine with --out FILE")
+var ErrNoListKey = errors.New(
+	"no list key is in the key directory; name one with --key, or write the list for another machine with --out FILE",
+)
 
 // BeingSigned returns the pending list and its signatures, or nil.
 func (l *TrustList) BeingSigned() (*list.Document, *signing.Progress) {

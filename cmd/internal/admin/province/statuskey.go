@@ -31,10 +31,14 @@ func (d *Draft) StatusKeys() (keys []StatusKey) {
 	return keys
 }
 
-var errNoStatusKey = errors.New("coverage log requires a status key, or the operator as signer. List the anchor with the signer operator, add the authority's issuer.json with `hutong province anchor import`, and only then change the signer to self")
+var errNoStatusKey = errors.New(
+	"coverage log requires a status key, or the operator as signer. List the anchor with the signer operator, add the authority's issuer.json with `hutong province anchor import`, and only then change the signer to self",
+)
 
 func (d *Draft) hasStatusKey(authority string) bool {
-	return slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool { return a.Authority == authority && len(a.StatusKeys) > 0 })
+	return slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool {
+		return a.Authority == authority && len(a.StatusKeys) > 0
+	})
 }
 
 // CloseStatusKey ends the span of an authority's or the operator's status key in the draft. The key's batches stop counting from log
@@ -67,20 +71,31 @@ func (l *TrustList) AddStatusKey(request []byte, confirmed string, now trust.Tim
 	draft := l.Draft.clone()
 	a := draft.find(r.ID)
 	if a == nil {
-		return nil, trust.Refuse(trust.UnknownAuthority, "the draft has no anchor %s; `hutong province anchor import` with --type lists one, with its status key; name a certificate from a licensed CA as CERT.pem --request issuer.json", r.ID)
+		return nil, trust.Refuse(
+			trust.UnknownAuthority,
+			"the draft has no anchor %s; `hutong province anchor import` with --type lists one, with its status key; name a certificate from a licensed CA as CERT.pem --request issuer.json",
+			r.ID,
+		)
 	}
 	c, err := certs.Parse(a.Certificate)
 	if err != nil {
 		return nil, err
 	}
 	if a.Authority != r.Authority {
-		return nil, trust.Refuse(trust.UnknownKey, "the request is from authority %s, want %s", r.Authority, a.Authority)
+		return nil, trust.Refuse(trust.UnknownKey, "the request is from authority %s, want %s",
+			r.Authority, a.Authority)
 	}
 	if confirmed == "" && !bytes.Equal(c.RawSPKI, r.CredentialKey.Bytes()) {
-		return nil, trust.Refuse(trust.UnknownKey, "the request is not signed with the credential key of anchor %s; a new credential key needs a new anchor. If the authority seals with a key of its own, ask it for the request's digest by telephone, and pass --digest", r.ID)
+		return nil, trust.Refuse(
+			trust.UnknownKey,
+			"the request is not signed with the credential key of anchor %s; a new credential key needs a new anchor. If the authority seals with a key of its own, ask it for the request's digest by telephone, and pass --digest",
+			r.ID,
+		)
 	}
 	key := list.StatusKey{Key: r.StatusKey}
-	at := slices.IndexFunc(a.StatusKeys, func(k list.StatusKey) bool { return k.Key.Equal(r.StatusKey) && k.Until == nil })
+	at := slices.IndexFunc(a.StatusKeys, func(k list.StatusKey) bool {
+		return k.Key.Equal(r.StatusKey) && k.Until == nil
+	})
 	if at >= 0 {
 		return &StatusKey{StatusKey: &a.StatusKeys[at], Anchor: a.ID}, nil // the command was repeated
 	}

@@ -67,7 +67,10 @@ func TestOperatorKeyIsReplaced(t *testing.T) {
 		t.Errorf("CheckKeeps = %v, want no error", err)
 	}
 	got := after.OperatorStatusKeys
-	if len(got) != 2 || covers(got[0], 7) || !covers(got[0], 6) || !holds(got[1], &province.StatusKey{StatusKey: &list.StatusKey{Key: k.Public}}) {
+	if len(got) != 2 ||
+		covers(got[0], 7) ||
+		!covers(got[0], 6) ||
+		!holds(got[1], &province.StatusKey{StatusKey: &list.StatusKey{Key: k.Public}}) {
 		t.Errorf("operatorStatusKeys = %+v, want the old one until 7 and the new one", got)
 	}
 	if got, want := filepath.Base(w.installed("node-1").Keys.Operator), "operator-2.pem"; got != want {

@@ -36,7 +36,8 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	draft := l.Draft.clone()
 	a := draft.find(id)
 	if a == nil {
-		return nil, nil, fmt.Errorf("changing an anchor: unknown id %.70q; the draft has %s", id, strings.Join(draft.ids(), " "))
+		return nil, nil, fmt.Errorf("changing an anchor: unknown id %.70q; the draft has %s",
+			id, strings.Join(draft.ids(), " "))
 	}
 	before := *a
 	if err := l.enrollment.checkTypes(t.AddTypes, t.Force); err != nil {
@@ -88,7 +89,10 @@ func (l *TrustList) ChangeTerms(id string, t AnchorTerms, now trust.Time) (*list
 	if err != nil {
 		return nil, nil, err
 	}
-	if (t.Signer != "" || t.Coverage != "") && a.StatusSigner == list.SignerSelf && a.StatusCoverage.Kind == list.CoverageLog && !draft.hasStatusKey(a.Authority) {
+	if (t.Signer != "" || t.Coverage != "") &&
+		a.StatusSigner == list.SignerSelf &&
+		a.StatusCoverage.Kind == list.CoverageLog &&
+		!draft.hasStatusKey(a.Authority) {
 		return nil, nil, errNoStatusKey
 	}
 	return a, changes, l.saveDraft(draft, now)

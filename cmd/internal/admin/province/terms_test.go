@@ -18,16 +18,26 @@ func TestAnchorTerms(t *testing.T) {
 	w := newWorld(t, province.Options{}, licence, "other")
 	w.join()
 	raw, _ := w.issuer("police")
-	_, err := w.province.List.AddAnchor(raw, province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator}, protector, now)
+	_, err := w.province.List.AddAnchor(
+		raw,
+		province.AnchorGrant{Types: []string{licence}, Signer: list.SignerOperator},
+		protector,
+		now,
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.sign(1, now)
-	_, changes, err := w.province.List.ChangeTerms("police", province.AnchorTerms{AddTypes: []string{"other"}, DropTypes: []string{licence}, Coverage: list.CoverageNone}, now+1)
+	_, changes, err := w.province.List.ChangeTerms("police", province.AnchorTerms{
+		AddTypes:  []string{"other"},
+		DropTypes: []string{licence},
+		Coverage:  list.CoverageNone,
+	}, now+1)
 	if err != nil || len(changes) != 3 || !slices.ContainsFunc(trusttest.English(changes), func(s string) bool {
 		return strings.Contains(s, "− type "+licence+": such credentials that it has already issued")
 	}) {
-		t.Errorf("AnchorTerms = %q, %v, want three changes, one of them with what becomes of issued credentials", changes, err)
+		t.Errorf("AnchorTerms = %q, %v, want three changes, one of them with what becomes of issued credentials",
+			changes, err)
 	}
 	_, _, err = w.province.List.ChangeTerms("police", province.AnchorTerms{Signer: list.SignerSelf}, now+1)
 	if codeOf(err) != trust.WrongSuccession {
@@ -58,7 +68,10 @@ func TestBorrowedNames(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.province.National.Provinces = append(w.province.National.Provinces, national.Province{Code: "330000", NameZH: "浙江省"})
+	w.province.National.Provinces = append(w.province.National.Provinces, national.Province{
+		Code:   "330000",
+		NameZH: "浙江省",
+	})
 	for _, test := range []struct {
 		name string
 		want int
@@ -73,7 +86,8 @@ func TestBorrowedNames(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := trusttest.English(preview.Warnings)
-		if len(got) != want || (want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)")) {
+		if len(got) != want ||
+			(want > 0 && !strings.Contains(got[0], "police is named 浙江省公安厅, which suggests 浙江省 (330000)")) {
 			t.Errorf("Preview() with an authority named %s has borrowed names %q, want %d", name, got, want)
 		}
 	}

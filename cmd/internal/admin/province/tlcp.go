@@ -41,7 +41,9 @@ func (p *Province) SetTLCP(connections []Connection, hosts []string, protector k
 		return err
 	}
 	if p.uses(APIConnection) && !slices.Contains(connections, APIConnection) && p.PlainHTTP {
-		return errors.New("without TLCP the HTTP interface would be unencrypted; first switch plain HTTP off with `hutong province set`")
+		return errors.New(
+			"without TLCP the HTTP interface would be unencrypted; first switch plain HTTP off with `hutong province set`",
+		)
 	}
 	if len(connections) > 0 {
 		if _, err := p.TLCP().privateCA(protector, now); err != nil {

@@ -34,8 +34,10 @@ func TestPairsFollowTheNodes(t *testing.T) {
 		t.Fatal(err)
 	}
 	cfg := w.installed("node-2")
-	if filepath.Base(cfg.Federation.TLCP.CA) != province.FederationConnection.CA() || cfg.API.Console.Listen != "10.0.0.9:8202" {
-		t.Errorf("the new node has %+v and %+v, want the first one's CA and its own address", cfg.Federation.TLCP, cfg.API.Console)
+	if filepath.Base(cfg.Federation.TLCP.CA) != province.FederationConnection.CA() ||
+		cfg.API.Console.Listen != "10.0.0.9:8202" {
+		t.Errorf("the new node has %+v and %+v, want the first one's CA and its own address",
+			cfg.Federation.TLCP, cfg.API.Console)
 	}
 	if opened, err := node.Check(cfg); !opened || err != nil {
 		t.Errorf("Check() = %v, %v, want opened keys", opened, err)
@@ -52,7 +54,8 @@ func TestPairsFollowTheNodes(t *testing.T) {
 	before := trusttest.Must(os.ReadFile(cfg.Cluster.TLCP.Certificate))
 	trusttest.Must(0, c.Renew(protector, now.Std()))
 	w.install()
-	if !bytes.Equal(trusttest.Must(os.ReadFile(cfg.API.TLCP.Certificate)), outside) || bytes.Equal(trusttest.Must(os.ReadFile(cfg.Cluster.TLCP.Certificate)), before) {
+	if !bytes.Equal(trusttest.Must(os.ReadFile(cfg.API.TLCP.Certificate)), outside) ||
+		bytes.Equal(trusttest.Must(os.ReadFile(cfg.Cluster.TLCP.Certificate)), before) {
 		t.Error("Renew() must replace all but the pair of the outside CA")
 	}
 

@@ -69,5 +69,7 @@ func (p *Province) ProfileInUse(path string) bool {
 	}
 	all, err := access.List(p.TokensFile())
 	digest := sm3.Sum([]byte(old.Token)).String()
-	return err != nil || old.Province != p.Code || slices.ContainsFunc(all, func(e access.Principal) bool { return e.Digest == digest })
+	return err != nil ||
+		old.Province != p.Code ||
+		slices.ContainsFunc(all, func(e access.Principal) bool { return e.Digest == digest })
 }

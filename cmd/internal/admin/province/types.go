@@ -12,7 +12,9 @@ import (
 // which is likely a typing error, and to remove one that is not there.
 func (l *TrustList) SetOpened(credentialType string, opened bool, now trust.Time) error {
 	draft := l.Draft.clone()
-	draft.OpenedTypes = slices.DeleteFunc(slices.Clone(draft.OpenedTypes), func(t string) bool { return t == credentialType })
+	draft.OpenedTypes = slices.DeleteFunc(slices.Clone(draft.OpenedTypes), func(t string) bool {
+		return t == credentialType
+	})
 	switch {
 	case !opened && len(draft.OpenedTypes) == len(l.Draft.OpenedTypes):
 		return fmt.Errorf("the draft does not open the type %.40q", credentialType)

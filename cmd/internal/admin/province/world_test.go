@@ -41,7 +41,9 @@ type world struct {
 func newWorld(t *testing.T, o province.Options, types ...string) *world {
 	t.Helper()
 	dir := t.TempDir()
-	c, err := coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{Operator: "国家政务服务平台"}, now)
+	c, err := coordinator.Create(filepath.Join(dir, "national"), protector, coordinator.Options{
+		Operator: "国家政务服务平台",
+	}, now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -121,7 +123,9 @@ func (w *world) installed(name string) *config.Config {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	cfg.Keys.Passphrase = []byte(trusttest.Must(w.province.Passphrase(map[bool]string{true: name}[cfg.Mirror != nil], protector)))
+	cfg.Keys.Passphrase = []byte(
+		trusttest.Must(w.province.Passphrase(map[bool]string{true: name}[cfg.Mirror != nil], protector)),
+	)
 	return cfg
 }
 

@@ -53,9 +53,14 @@ func (r Row) Text(column string) string {
 func (r Row) Codes(column string) ([]string, error) {
 	if cell := r.cells[column]; rounded.MatchString(cell) {
 		at := slices.IndexFunc(r.columns, func(c Column) bool { return c.EN == column })
-		return nil, fmt.Errorf("column %s (%s): the spreadsheet program has rounded the code to %s; type it again with ' in front", column, r.columns[at].ZH, cell)
+		return nil, fmt.Errorf(
+			"column %s (%s): the spreadsheet program has rounded the code to %s; type it again with ' in front",
+			column, r.columns[at].ZH, cell,
+		)
 	}
-	return strings.FieldsFunc(r.Text(column), func(c rune) bool { return strings.ContainsRune(" \t\r\n,;|，；、\u3000", c) }), nil
+	return strings.FieldsFunc(r.Text(column), func(c rune) bool {
+		return strings.ContainsRune(" \t\r\n,;|，；、\u3000", c)
+	}), nil
 }
 
 // Empty reports whether all cells of the known columns are empty.
@@ -94,7 +99,9 @@ func Read(file []byte, columns []Column, maxRows int) (records []Row, err error)
 	first, _, _ := strings.Cut(text, "\n")
 	r := csv.NewReader(strings.NewReader(text))
 	r.FieldsPerRecord = -1
-	r.Comma = slices.MaxFunc([]rune(",;\t"), func(a, b rune) int { return strings.Count(first, string(a)) - strings.Count(first, string(b)) })
+	r.Comma = slices.MaxFunc([]rune(",;\t"), func(a, b rune) int {
+		return strings.Count(first, string(a)) - strings.Count(first, string(b))
+	})
 	header, err := r.Read()
 	if err != nil {
 		return nil, fmt.Errorf("reading the names of the columns: %w", err)

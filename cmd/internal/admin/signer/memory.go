@@ -32,15 +32,18 @@ type storedEntry struct {
 // An entry is the latest list that the key has signed after one predecessor.
 type entry struct {
 	*national.Document
-	sent bool // to a node, so that it cannot be taken back; otherwise the coordinator has it as a file, and can discard it
+	// to a node, so that it cannot be taken back; otherwise the coordinator has it as a file, and can discard it
+	sent bool
 }
 
 // A memory is locked until close is called.
 type memory struct {
-	dir           string
-	close         func()
-	inForce       *national.Document // the newest list that the key's owner has seen in force; nil before the first use of a node
-	highestSigned uint64             // the highest number that the key has signed as a file; the lists below it are in force
+	dir   string
+	close func()
+	// the newest list that the key's owner has seen in force; nil before the first use of a node
+	inForce *national.Document
+	// the highest number that the key has signed as a file; the lists below it are in force
+	highestSigned uint64
 	signed        []entry
 }
 
@@ -118,8 +121,12 @@ type Discarded func(trust.Digest) bool
 func (f Discarded) has(digest trust.Digest) bool { return f != nil && f(digest) }
 
 func errOtherFile(e entry) error {
-	return trust.Refuse(trust.Equivocation, "this key has signed another national list %d as a file, with digest %s; if the coordinator has discarded that list, add --discarded",
-		e.Sequence, e.Digest.Short())
+	return trust.Refuse(
+		trust.Equivocation,
+		"this key has signed another national list %d as a file, with digest %s; if the coordinator has discarded that list, add --discarded",
+		e.Sequence,
+		e.Digest.Short(),
+	)
 }
 
 // Known returns the lists in the memory of the key in keyFile: the one last seen in force, and then those that it has signed. It returns
@@ -151,10 +158,15 @@ func Note(keyFile string, signed []byte, discarded Discarded) error {
 	}
 	defer m.close()
 	if known := m.inForce; known != nil && (d.Sequence <= known.Sequence || d.Contradicts(known)) {
-		return trust.Refuse(trust.Equivocation, "this key has seen national list %d in force, which this list does not follow; the coordinator must run `hutong national show` with a node", known.Sequence)
+		return trust.Refuse(
+			trust.Equivocation,
+			"this key has seen national list %d in force, which this list does not follow; the coordinator must run `hutong national show` with a node",
+			known.Sequence,
+		)
 	}
 	if d.Sequence < m.highestSigned {
-		return trust.Refuse(trust.Rollback, "this key has signed national list %d, so list %d is old", m.highestSigned, d.Sequence)
+		return trust.Refuse(trust.Rollback, "this key has signed national list %d, so list %d is old",
+			m.highestSigned, d.Sequence)
 	}
 	for _, e := range m.signed {
 		switch {
@@ -164,7 +176,11 @@ func Note(keyFile string, signed []byte, discarded Discarded) error {
 		case !e.sent:
 			return errOtherFile(e)
 		default:
-			return trust.Refuse(trust.Equivocation, "this key has signed another national list %d through a node; go on with --node", d.Sequence)
+			return trust.Refuse(
+				trust.Equivocation,
+				"this key has signed another national list %d through a node; go on with --node",
+				d.Sequence,
+			)
 		}
 	}
 	m.signed = slices.DeleteFunc(m.signed, func(e entry) bool { return !e.sent || e.Sequence < d.Sequence })

@@ -18,7 +18,9 @@ var (
 	// ErrNothingWaits is returned when there is no list to sign.
 	ErrNothingWaits = errors.New("no national list waits for a signature at this node")
 	// ErrSeveralWait is returned when the signer must choose among lists.
-	ErrSeveralWait = errors.New("several national lists wait; ask the other signers which one is right, and name it with --digest")
+	ErrSeveralWait = errors.New(
+		"several national lists wait; ask the other signers which one is right, and name it with --digest",
+	)
 )
 
 // A Node is a source of lists. It is not trusted.
@@ -37,7 +39,11 @@ func Follow(n Node, from *national.Document, step func(*national.Document) error
 		return nil, err
 	}
 	if newest.Sequence < from.Sequence {
-		return nil, trust.Refuse(trust.Rollback, "the node has national list %d, and list %d is in force; ask another node", newest.Sequence, from.Sequence)
+		return nil, trust.Refuse(
+			trust.Rollback,
+			"the node has national list %d, and list %d is in force; ask another node",
+			newest.Sequence, from.Sequence,
+		)
 	}
 	for from.Digest != newest.Digest {
 		d := newest
@@ -47,7 +53,11 @@ func Follow(n Node, from *national.Document, step func(*national.Document) error
 			}
 		}
 		if d.Contradicts(from) {
-			return nil, trust.Refuse(trust.Equivocation, "the node's national list %d is not on the chain of list %d with digest %s; ask another node", d.Sequence, from.Sequence, from.Digest)
+			return nil, trust.Refuse(
+				trust.Equivocation,
+				"the node's national list %d is not on the chain of list %d with digest %s; ask another node",
+				d.Sequence, from.Sequence, from.Digest,
+			)
 		}
 		if err := d.CheckFollows(from); err != nil {
 			return nil, err
@@ -113,7 +123,8 @@ func (s *Session) read(n Node) (err error) {
 		return err
 	}
 	if highest := s.memory.highestSigned; s.InForce.Sequence+1 < highest {
-		return trust.Refuse(trust.Rollback, "the node has national list %d, and list %d is in force; ask another node", s.InForce.Sequence, highest-1)
+		return trust.Refuse(trust.Rollback, "the node has national list %d, and list %d is in force; ask another node",
+			s.InForce.Sequence, highest-1)
 	}
 	for _, e := range s.memory.signed {
 		if e.sent && s.past(e) && !chain[e.Digest] {
@@ -138,12 +149,16 @@ func (s *Session) collect() {
 		all = append(all, e.Raw)
 	}
 	future := func(d *national.Document) bool { return d.CheckTime(s.now, s.InForce.Policy.Skew) != nil }
-	s.Waiting = slices.DeleteFunc(draft.Collect(s.InForce, all), func(d *draft.Draft) bool { return future(d.Document) })
+	s.Waiting = slices.DeleteFunc(draft.Collect(s.InForce, all), func(d *draft.Draft) bool {
+		return future(d.Document)
+	})
 }
 
 // ForgetFiles drops the discarded lists that the key has signed as files. Sign makes it durable.
 func (s *Session) ForgetFiles(discarded Discarded) {
-	s.memory.signed = slices.DeleteFunc(s.memory.signed, func(e entry) bool { return !e.sent && discarded.has(e.Digest) })
+	s.memory.signed = slices.DeleteFunc(s.memory.signed, func(e entry) bool {
+		return !e.sent && discarded.has(e.Digest)
+	})
 	s.collect()
 }
 
@@ -178,7 +193,9 @@ func (s *Session) HasSigned(d *draft.Draft) bool {
 // Choose returns the waiting list whose digest starts with prefix. It prefers an emergency, and then a list that this key may sign. Of a
 // list and its successor it returns the successor. Errors: ErrNothingWaits, and ErrSeveralWait if the choice is the signer's.
 func (s *Session) Choose(prefix string) (*national.Document, error) {
-	found := slices.DeleteFunc(slices.Clone(s.Waiting), func(d *draft.Draft) bool { return !strings.HasPrefix(d.Digest.String(), prefix) })
+	found := slices.DeleteFunc(slices.Clone(s.Waiting), func(d *draft.Draft) bool {
+		return !strings.HasPrefix(d.Digest.String(), prefix)
+	})
 	prefer := func(match func(*draft.Draft) bool) {
 		if slices.ContainsFunc(found, match) {
 			found = slices.DeleteFunc(found, func(d *draft.Draft) bool { return !match(d) })
@@ -269,9 +286,14 @@ func (s *Session) checkMaySign(before, d *national.Document) error {
 	}
 	switch {
 	case !draft.Majority(&before.List):
-		return trust.Refuse(trust.Contradiction, "%d of %d keys are no majority, so two groups could sign two lists; sign with files", before.Threshold, len(before.Keys))
+		return trust.Refuse(
+			trust.Contradiction,
+			"%d of %d keys are no majority, so two groups could sign two lists; sign with files",
+			before.Threshold, len(before.Keys),
+		)
 	case !among(before) && !among(d):
-		return trust.Refuse(trust.UnknownKey, "key %s is not a key of national list %d", s.key.Public().ID().Short(), d.Sequence)
+		return trust.Refuse(trust.UnknownKey, "key %s is not a key of national list %d",
+			s.key.Public().ID().Short(), d.Sequence)
 	case !among(before) && s.Find(d.Digest) == nil:
 		return trust.Refuse(trust.UnknownKey, "a key of the list in force must sign first")
 	}
@@ -286,12 +308,20 @@ func (s *Session) checkMaySign(before, d *national.Document) error {
 		case e.Previous != d.Previous || e.Digest == d.Digest:
 		case draft.Compare(d, e.Document) > 0 && draft.CannotComplete(e.Document, before, s.Waiting, s.lost(before)):
 			if !s.Abandon { // a stolen key could take part in the defeat, and then complete that list all the same
-				return trust.Refuse(trust.Equivocation, "this key has signed another national list %d, with digest %s, which the other keys have given up; if their owners confirm that by telephone, add --abandon",
-					e.Sequence, e.Digest.Short())
+				return trust.Refuse(
+					trust.Equivocation,
+					"this key has signed another national list %d, with digest %s, which the other keys have given up; if their owners confirm that by telephone, add --abandon",
+					e.Sequence,
+					e.Digest.Short(),
+				)
 			}
 		case e.sent:
-			return trust.Refuse(trust.Equivocation, "this key has signed another national list %d, with digest %s; signing this one too could fork the country, so other signers must sign it",
-				e.Sequence, e.Digest.Short())
+			return trust.Refuse(
+				trust.Equivocation,
+				"this key has signed another national list %d, with digest %s; signing this one too could fork the country, so other signers must sign it",
+				e.Sequence,
+				e.Digest.Short(),
+			)
 		default:
 			return errOtherFile(e)
 		}

@@ -105,7 +105,9 @@ func (c *country) want(code trust.RefusalCode, err error) {
 
 // complete returns the second lists that anybody could complete from the sent signatures.
 func (c *country) complete() []*draft.Draft {
-	return slices.DeleteFunc(draft.Collect(c.first, c.sent), func(d *draft.Draft) bool { return d.Missing() > 0 || d.Sequence != 2 })
+	return slices.DeleteFunc(draft.Collect(c.first, c.sent), func(d *draft.Draft) bool {
+		return d.Missing() > 0 || d.Sequence != 2
+	})
 }
 
 func TestNodeShowsTwoDrafts(t *testing.T) {
@@ -175,7 +177,10 @@ func TestNodeShowsAnotherChain(t *testing.T) {
 	c.want(trust.Equivocation, c.sign(zhao, node{chain: []*national.Document{c.first, rival}}, c.list(rival, 4)))
 	c.want(trust.Equivocation, c.sign(zhao, node{chain: []*national.Document{c.first, rival, c.list(rival, 4)}}, third))
 	short := trusttest.Must(national.Read(trusttest.Must(third.Sign(c.NationalKeys[wang]))))
-	c.want(trust.ThresholdMissed, c.sign(zhao, node{chain: []*national.Document{c.first, second, short}}, c.list(third, 5)))
+	c.want(
+		trust.ThresholdMissed,
+		c.sign(zhao, node{chain: []*national.Document{c.first, second, short}}, c.list(third, 5)),
+	)
 	c.want(trust.ThresholdMissed, c.sign(li, node{chain: []*national.Document{short}}, c.list(third, 5)))
 }
 

@@ -36,7 +36,9 @@ var (
 	// ErrNothingPending is returned when there is no list to publish or discard.
 	ErrNothingPending = errors.New("no list is being signed")
 	// ErrComplete is returned when a fully signed list is discarded. A node may already have it.
-	ErrComplete = errors.New("the list has all its signatures and may have reached a node; two lists with the same number are equivocation")
+	ErrComplete = errors.New(
+		"the list has all its signatures and may have reached a node; two lists with the same number are equivocation",
+	)
 )
 
 // A Header identifies a list.

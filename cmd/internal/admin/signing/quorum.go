@@ -42,9 +42,11 @@ func (p *Progress) checkComplete(name, command string) error {
 	}
 	has := fmt.Sprintf("%d of %d signatures", p.Signatures, p.Threshold)
 	if p.Signatures >= p.Threshold {
-		has = fmt.Sprintf("%d of %d signatures of the previous list's keys, which must approve the new keys", p.Before, p.BeforeThreshold)
+		has = fmt.Sprintf("%d of %d signatures of the previous list's keys, which must approve the new keys",
+			p.Before, p.BeforeThreshold)
 	}
-	return trust.Refuse(trust.ThresholdMissed, "%s %d has %s; collect the others with `%s sign`", name, p.Number, has, command)
+	return trust.Refuse(trust.ThresholdMissed, "%s %d has %s; collect the others with `%s sign`",
+		name, p.Number, has, command)
 }
 
 // OpenKey decrypts the key in file. A key outside the quorum is rejected with UnknownKey.
@@ -54,7 +56,8 @@ func (q Quorum) OpenKey(file string, protector keyfile.Protector) (*sm2sig.Priva
 		return nil, err
 	}
 	if !slices.ContainsFunc(national.PublicKeys(slices.Concat(q.Keys, q.Before)), key.Public().Equal) {
-		return nil, trust.Refuse(trust.UnknownKey, "%s contains key %s, which is not %s", file, key.Public().ID().Short(), q.Description)
+		return nil, trust.Refuse(trust.UnknownKey, "%s contains key %s, which is not %s",
+			file, key.Public().ID().Short(), q.Description)
 	}
 	return key, nil
 }
@@ -112,7 +115,11 @@ func mergeSignatures(raw, other []byte, keys []national.Key) ([]byte, error) {
 		return nil, err
 	}
 	if theirs.Digest() != ours.Digest() {
-		return nil, trust.Refuse(trust.Contradiction, "the copy is another list, with digest %s; the pending list has %s", theirs.Digest(), ours.Digest())
+		return nil, trust.Refuse(
+			trust.Contradiction,
+			"the copy is another list, with digest %s; the pending list has %s",
+			theirs.Digest(), ours.Digest(),
+		)
 	}
 	for _, k := range keys {
 		if at := signatureBy(theirs, k.Key); at >= 0 && signatureBy(ours, k.Key) < 0 {

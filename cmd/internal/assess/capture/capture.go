@@ -75,8 +75,8 @@ type Summary struct {
 
 var fields = []string{
 	"frame.time_epoch", "tcp.stream", "tcp.srcport", "tcp.dstport", "tcp.flags", "tcp.len", "tcp.payload",
-	"tls.handshake.type", "tls.handshake.version", "tls.handshake.ciphersuite", "tls.handshake.certificate", "x509af.algorithm.id",
-	"frame.len", "frame.cap_len",
+	"tls.handshake.type", "tls.handshake.version", "tls.handshake.ciphersuite", "tls.handshake.certificate",
+	"x509af.algorithm.id", "frame.len", "frame.cap_len",
 }
 
 // Read summarizes a pcap or pcapng file of up to 200,000 connections. own lists the digests of the certificates that Group.Own counts.
@@ -89,7 +89,10 @@ func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error
 	defer file.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "tshark", "-n", "-r", "-", "-d", "tcp.port==1-65535,tls", "-o", "tcp.reassemble_out_of_order:TRUE", "-T", "fields")
+	cmd := exec.CommandContext(
+		ctx, "tshark", "-n", "-r", "-", "-d", "tcp.port==1-65535,tls", "-o", "tcp.reassemble_out_of_order:TRUE",
+		"-T", "fields",
+	)
 	for _, f := range fields {
 		cmd.Args = append(cmd.Args, "-e", f)
 	}
@@ -109,7 +112,10 @@ func Read(ctx context.Context, path string, own []trust.Digest) (*Summary, error
 		cancel()
 	}
 	if err = cmp.Or(err, cmd.Wait()); errors.As(err, new(*exec.ExitError)) && ctx.Err() == nil {
-		return nil, fmt.Errorf("tshark cannot read %s; it must be a complete pcap or pcapng file, so stop the capture first: %w", path, err)
+		return nil, fmt.Errorf(
+			"tshark cannot read %s; it must be a complete pcap or pcapng file, so stop the capture first: %w",
+			path, err,
+		)
 	} else if err != nil {
 		return nil, fmt.Errorf("reading %s with tshark: %w", path, err)
 	}
@@ -189,7 +195,8 @@ func (g *Group) observe(p packet, own []trust.Digest) {
 		}
 	case from != g.Port:
 		g.Protocol = cmp.Or(g.Protocol, Unknown)
-	case g.Protocol != Other && size == alertBytes && strings.HasPrefix(p["tcp.payload"], alert): // tshark misses an alert after plaintext
+	case g.Protocol != Other && size == alertBytes && strings.HasPrefix(p["tcp.payload"], alert):
+		// tshark misses an alert after plaintext
 		g.Protocol = Refused
 	default:
 		g.Protocol = Other
@@ -221,6 +228,10 @@ func merge(streams map[string]*Group) []Group {
 		}
 	}
 	return slices.SortedFunc(maps.Values(groups), func(a, b Group) int {
-		return cmp.Or(a.Port-b.Port, cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Version+a.Suite, b.Version+b.Suite))
+		return cmp.Or(
+			a.Port-b.Port,
+			cmp.Compare(a.Protocol, b.Protocol),
+			cmp.Compare(a.Version+a.Suite, b.Version+b.Suite),
+		)
 	})
 }

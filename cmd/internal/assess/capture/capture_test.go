@@ -20,14 +20,22 @@ const (
 )
 
 func read(text string) (*Summary, error) {
-	return summarize(strings.NewReader(strings.NewReplacer("|", "\t", "\n", "\t966\t966\n").Replace(text)), []trust.Digest{sm3.Sum([]byte("a"))})
+	return summarize(
+		strings.NewReader(strings.NewReplacer("|", "\t", "\n", "\t966\t966\n").Replace(text)),
+		[]trust.Digest{sm3.Sum([]byte("a"))},
+	)
 }
 
 func TestSummarize(t *testing.T) {
 	for text, want := range map[string]string{
 		syn:                                "[]",
 		syn + data + hello + verify + data: "[{{443 tlcp 0x0101 0xe053} 1 1 1 [1.1 1.2]}]",
-		strings.NewReplacer("0x0101", "0x0303", "61,", "").Replace(hello): "[{{443 tls 0x0303 0xe053} 1 0 0 [1.1 1.2]}]",
+		strings.NewReplacer(
+			"0x0101",
+			"0x0303",
+			"61,",
+			"",
+		).Replace(hello): "[{{443 tls 0x0303 0xe053} 1 0 0 [1.1 1.2]}]",
 		syn + request + alert:        "[{{443 refused  } 1 0 0 []}]",
 		syn + request + data + alert: "[{{443 other  } 1 0 0 []}]",
 		syn + request:                "[{{443 unknown  } 1 0 0 []}]",
@@ -53,7 +61,9 @@ func FuzzSummarize(f *testing.F) {
 			return
 		}
 		for _, g := range s.Groups {
-			if max(g.Own, g.Mutual) > g.Connections || g.Connections > s.Packets || (g.Protocol == TLCP && g.Version != "0x0101") {
+			if max(g.Own, g.Mutual) > g.Connections ||
+				g.Connections > s.Packets ||
+				(g.Protocol == TLCP && g.Version != "0x0101") {
 				t.Errorf("summarize(%q) has %+v", text, g)
 			}
 		}

@@ -24,7 +24,8 @@ func Run(c *cobra.Command, args []string, in io.Reader, out, errs io.Writer) int
 // and give those a directory for profiles themselves.
 func init() {
 	if strings.HasSuffix(strings.TrimSuffix(os.Args[0], ".exe"), ".test") {
-		_ = os.Setenv("XDG_CONFIG_HOME", filepath.Join(os.TempDir(), "hutong-no-profile-"+rand.Text())) // the name is valid
+		// the name is valid
+		_ = os.Setenv("XDG_CONFIG_HOME", filepath.Join(os.TempDir(), "hutong-no-profile-"+rand.Text()))
 	}
 }
 

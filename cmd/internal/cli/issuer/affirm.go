@@ -23,14 +23,27 @@ import (
 
 func issuerAffirm() *cobra.Command {
 	e := statuslog.Event{Kind: statuslog.KindAffirmation, Status: statuslog.StatusValid}
-	c := cli.Command("affirm FILE…", cobra.RangeArgs(1, statuslog.MaxEvents), "State that the authority has issued these credentials")
+	c := cli.Command(
+		"affirm FILE…",
+		cobra.RangeArgs(1, statuslog.MaxEvents),
+		"State that the authority has issued these credentials",
+	)
 	c.Long = `A sealed PDF or OFD without an identifier is "genuine and unchanged, status not known" until it is affirmed. This lifts no suspension.
 A node reads no dates from the pages, so give --expires if the credential ends. Keep the printed digests: they revoke a file that is lost.
 Of other credentials, the command registers a digest, so that they stay valid after a theft of the key. A version supersedes the lower ones.
 Give only credentials from the authority's own records: the command does not verify them.`
-	cli.EndFlag(c, &e.Expires, "expires", "last day of the credential, such as 2031-11-22, the time of its end, or 长期 (default: as affirmed before, or 长期)")
+	cli.EndFlag(
+		c,
+		&e.Expires,
+		"expires",
+		"last day of the credential, such as 2031-11-22, the time of its end, or 长期 (default: as affirmed before, or 长期)",
+	)
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	id := c.Flags().String("identifier", "", "the 证照标识 or local name of the licence that the file shows, so that both share one status")
+	id := c.Flags().String(
+		"identifier",
+		"",
+		"the 证照标识 or local name of the licence that the file shows, so that both share one status",
+	)
 	return withSender(c, func(s *sender, files []string) error {
 		var events []statuslog.Event
 		var read []*credential.Credential
@@ -41,7 +54,10 @@ Give only credentials from the authority's own records: the command does not ver
 			case err != nil:
 				return err
 			case bare && len(files) > 1:
-				return fmt.Errorf("credential %d is a sealed file without an identifier; affirm it by itself, or many with `hutong issuer sync`", i+1)
+				return fmt.Errorf(
+					"credential %d is a sealed file without an identifier; affirm it by itself, or many with `hutong issuer sync`",
+					i+1,
+				)
 			case bare:
 				return s.affirmFile(c, text, e, *id)
 			}
@@ -56,7 +72,9 @@ Give only credentials from the authority's own records: the command does not ver
 			}
 		}
 		if slices.ContainsFunc([]string{"expires", "effective", "identifier"}, c.Flags().Changed) {
-			return errors.New("--expires, --effective and --identifier are only for a sealed file without an identifier; omit them")
+			return errors.New(
+				"--expires, --effective and --identifier are only for a sealed file without an identifier; omit them",
+			)
 		}
 		return s.registerAll(c, events, read)
 	})
@@ -77,7 +95,11 @@ func (s *sender) affirmFile(c *cobra.Command, data string, e statuslog.Event, id
 	}
 	if i := slices.IndexFunc(ranges, signedRange.adverse); i >= 0 {
 		st := ranges[i].Statuses[0]
-		return fmt.Errorf("the file or an earlier revision of it is %s since %s; nothing was sent. Only `hutong issuer reinstate` lifts that", st.Status, st.Since)
+		return fmt.Errorf(
+			"the file or an earlier revision of it is %s since %s; nothing was sent. Only `hutong issuer reinstate` lifts that",
+			st.Status,
+			st.Since,
+		)
 	}
 	stated := statement.Statement{Event: e, Name: id}
 	stated.Subject = ranges[len(ranges)-1].Subject
@@ -96,7 +118,8 @@ func (s *sender) affirmFile(c *cobra.Command, data string, e statuslog.Event, id
 	if err != nil {
 		return err
 	}
-	if issuance, _, err := issuanceOf(s.authority, data); err == nil { // only a file that names its authority can be registered
+	// only a file that names its authority can be registered
+	if issuance, _, err := issuanceOf(s.authority, data); err == nil {
 		if _, err := s.register(c, []statuslog.Event{issuance}); err != nil {
 			return err
 		}
@@ -139,7 +162,8 @@ func (s *sender) registerAll(c *cobra.Command, events []statuslog.Event, read []
 		return err
 	}
 	return cli.Emit(c, receipt, func(w i18n.Printer) {
-		w.Printf("%d registered: batch %d is at position %d of the status log of %s\n", len(events), receipt.Number, receipt.Position, receipt.Province)
+		w.Printf("%d registered: batch %d is at position %d of the status log of %s\n",
+			len(events), receipt.Number, receipt.Position, receipt.Province)
 	})
 }
 
@@ -150,7 +174,12 @@ func issuanceOf(owner *authority.Authority, text string) (statuslog.Event, *cred
 		return statuslog.Event{}, nil, err
 	}
 	subject := statuslog.IssuanceSubject(read.Message, read.Signature)
-	return statuslog.Event{Kind: statuslog.KindIssuance, Subject: subject, Status: statuslog.StatusValid, Effective: cli.Now()}, read, nil
+	return statuslog.Event{
+		Kind:      statuslog.KindIssuance,
+		Subject:   subject,
+		Status:    statuslog.StatusValid,
+		Effective: cli.Now(),
+	}, read, nil
 }
 
 // register logs issuances as one batch. A repetition is harmless.

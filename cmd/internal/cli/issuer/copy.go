@@ -28,19 +28,37 @@ type copyOutput struct {
 func issuerCopy() *cobra.Command {
 	var files sealerFiles
 	var cause, until, out string
-	c := cli.Command("copy ORIGINAL --cause TEXT --out FILE", cobra.ExactArgs(1), "Make a marked and sealed copy (加注件) of an OFD file")
+	c := cli.Command(
+		"copy ORIGINAL --cause TEXT --out FILE",
+		cobra.ExactArgs(1),
+		"Make a marked and sealed copy (加注件) of an OFD file",
+	)
 	c.Flags().StringVar(&cause, "cause", "", "for whom and for what; a store passes certificateCopyCause unchanged")
-	c.Flags().StringVar(&until, "until", "", "the last day (2026-01-31) or second (2026-01-31 17:00:00) in China, within 90 days (default: in 30 days)")
+	c.Flags().StringVar(
+		&until,
+		"until",
+		"",
+		"the last day (2026-01-31) or second (2026-01-31 17:00:00) in China, within 90 days (default: in 30 days)",
+	)
 	c.Flags().StringVar(&out, "out", "", "the new file, ending in .ofd or .pdf")
 	c.Flags().StringVar(&files.dir, "dir", "", keyDirUsage)
 	c.Flags().StringVar(&files.key, "key", "", "instead of --dir: an encrypted SM2 key file")
 	c.Flags().StringVar(&files.certificate, "certificate", "", "the key's certificate (default: the original's)")
 	c.Flags().StringVar(&files.seal, "seal", "", "the electronic seal, in DER (default: the original's)")
-	c.Flags().StringVar(&files.originals, "original-signers", "", "certificates of other keys whose originals may be copied")
+	c.Flags().StringVar(
+		&files.originals,
+		"original-signers",
+		"",
+		"certificates of other keys whose originals may be copied",
+	)
 	fontPaths := cli.FontFlag(c)
 	cli.Require(c, "cause", "out")
 	return cli.Does(c, func(args []string) (err error) {
-		order := copies.Order{Cause: cause, Format: strings.ToLower(strings.TrimPrefix(filepath.Ext(out), ".")), Now: cli.Now()}
+		order := copies.Order{
+			Cause:  cause,
+			Format: strings.ToLower(strings.TrimPrefix(filepath.Ext(out), ".")),
+			Now:    cli.Now(),
+		}
 		if order.Format != copies.OFD && order.Format != copies.PDF {
 			return errors.New("--out: want a name that ends in .ofd or .pdf")
 		}
@@ -68,19 +86,27 @@ func issuerCopy() *cobra.Command {
 		if err := writePrivate(out, file); err != nil {
 			return err
 		}
-		return cli.Emit(c, copyOutput{out, order.Format, order.Until}, func(w i18n.Printer) { w.Printf("wrote %s, valid until %s\n", out, order.Until) })
+		return cli.Emit(c, copyOutput{out, order.Format, order.Until}, func(w i18n.Printer) {
+			w.Printf("wrote %s, valid until %s\n", out, order.Until)
+		})
 	})
 }
 
 func warnOfGaps(c *cobra.Command, g copies.Gaps) {
 	if g.StandIns > 0 {
-		cli.Stderr(c).Printf("warning: characters that no font has: %d; the copy shows a box with the code point for each. Add a font with --font\n", g.StandIns)
+		cli.Stderr(c).Printf(
+			"warning: characters that no font has: %d; the copy shows a box with the code point for each. Add a font with --font\n",
+			g.StandIns,
+		)
 	}
 	if len(g.Omitted) > 0 {
-		cli.Stderr(c).Printf("warning: the copy says that parts of the licence's pages are not drawn: %s\n", strings.Join(g.Omitted, ", "))
+		cli.Stderr(c).Printf("warning: the copy says that parts of the licence's pages are not drawn: %s\n",
+			strings.Join(g.Omitted, ", "))
 	}
 	if g.NoCode {
-		cli.Stderr(c).Printf("warning: the certificates and the cause do not fit into a QR code, so a printout cannot be checked\n")
+		cli.Stderr(c).Printf(
+			"warning: the certificates and the cause do not fit into a QR code, so a printout cannot be checked\n",
+		)
 	}
 }
 

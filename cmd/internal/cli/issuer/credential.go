@@ -43,7 +43,8 @@ func addCredentialFlags(c *cobra.Command, others ...string) *credentialFlags {
 			}
 		}
 		if given != 1 {
-			return fmt.Errorf("name one credential: by its file, its code or its 证照标识, or with one of --%s", strings.Join(flags, ", --"))
+			return fmt.Errorf("name one credential: by its file, its code or its 证照标识, or with one of --%s",
+				strings.Join(flags, ", --"))
 		}
 		return nil
 	}
@@ -61,7 +62,10 @@ func (f *credentialFlags) read(c *cobra.Command, args []string) (err error) {
 	switch isFile := cli.IsFileName(args[0]); {
 	case unparsed == nil && keydir.Exists(args[0]):
 		return errors.New("the argument is both an identifier and the name of a file; put --identifier or ./ before it")
-	case !isFile && (unparsed == nil || strings.HasPrefix(name, identifier.Root+".") || strings.HasPrefix(args[0], identifier.Verbatim)):
+	case !isFile &&
+		(unparsed == nil ||
+			strings.HasPrefix(name, identifier.Root+".") ||
+			strings.HasPrefix(args[0], identifier.Verbatim)):
 		f.identifier = args[0]
 	case !isFile && noHandle == nil:
 		return errors.New("the argument looks like a status handle; put --handle before it")
@@ -96,9 +100,17 @@ func (f *credentialFlags) resolve(owner *authority.Authority) (trust.Province, e
 // readOwn parses a credential. If owner is not nil, it rejects the credential of another authority.
 func readOwn(owner *authority.Authority, text string) (*credential.Credential, error) {
 	read, err := formats.Read(text, nil)
-	if err == nil && owner != nil && ((read.Province != "" && read.Province != owner.Province) || read.Authority != owner.Authority) {
-		return nil, trust.Refuse(trust.UnknownAuthority, "the credential belongs to authority %s in %s, but you act for %s in %s; only the issuer may change a status",
-			read.Authority, read.Province, owner.Authority, owner.Province)
+	if err == nil &&
+		owner != nil &&
+		((read.Province != "" && read.Province != owner.Province) || read.Authority != owner.Authority) {
+		return nil, trust.Refuse(
+			trust.UnknownAuthority,
+			"the credential belongs to authority %s in %s, but you act for %s in %s; only the issuer may change a status",
+			read.Authority,
+			read.Province,
+			owner.Authority,
+			owner.Province,
+		)
 	}
 	return read, err
 }

@@ -69,15 +69,24 @@ type fileFlags struct {
 
 func addFileFlags(c *cobra.Command, adverse bool) *fileFlags {
 	f := new(fileFlags)
-	c.Flags().Func("digest", "SM3 of a signed range of a file, as affirm printed it; repeat it for each range", func(text string) error {
-		d, err := trust.ParseDigest(strings.ToLower(text))
-		if !slices.Contains(f.digests, d) {
-			f.digests = append(f.digests, d)
-		}
-		return err
-	})
+	c.Flags().Func(
+		"digest",
+		"SM3 of a signed range of a file, as affirm printed it; repeat it for each range",
+		func(text string) error {
+			d, err := trust.ParseDigest(strings.ToLower(text))
+			if !slices.Contains(f.digests, d) {
+				f.digests = append(f.digests, d)
+			}
+			return err
+		},
+	)
 	if adverse {
-		c.Flags().BoolVar(&f.unknown, "never-affirmed", false, "accept a --digest about which the log has nothing, although it cannot be checked")
+		c.Flags().BoolVar(
+			&f.unknown,
+			"never-affirmed",
+			false,
+			"accept a --digest about which the log has nothing, although it cannot be checked",
+		)
 	}
 	return f
 }
@@ -97,7 +106,9 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 		return err
 	}
 	if data == "" && !f.unknown && !slices.ContainsFunc(ranges, signedRange.known) {
-		return errors.New("this authority has stated nothing about that digest; nothing was sent. It must be the SM3 of the signed range, not of the whole file. Give the file itself, or add --never-affirmed if you are sure")
+		return errors.New(
+			"this authority has stated nothing about that digest; nothing was sent. It must be the SM3 of the signed range, not of the whole file. Give the file itself, or add --never-affirmed if you are sure",
+		)
 	}
 	statements, err := statementsAbout(ranges, e, s.shownLicence(c.Context(), data))
 	if err != nil {
@@ -113,11 +124,17 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 	}
 	for i, r := range ranges {
 		if data == "" && !r.known() {
-			s.notices.Printf("warning: the log had nothing about %s; if that digest is wrong, the statement about it reaches no file\n", digests[i].Short())
+			s.notices.Printf(
+				"warning: the log had nothing about %s; if that digest is wrong, the statement about it reaches no file\n",
+				digests[i].Short(),
+			)
 		}
 	}
-	if e.Status == statuslog.StatusValid && !slices.ContainsFunc(ranges, func(r signedRange) bool { return len(r.Affirmations) > 0 }) {
-		s.notices.Printf("the file has never been affirmed, so its status is not known; `hutong issuer affirm` makes it valid\n")
+	if e.Status == statuslog.StatusValid &&
+		!slices.ContainsFunc(ranges, func(r signedRange) bool { return len(r.Affirmations) > 0 }) {
+		s.notices.Printf(
+			"the file has never been affirmed, so its status is not known; `hutong issuer affirm` makes it valid\n",
+		)
 	}
 	out.Digests = digests
 	return errors.Join(out.emit(c, e.Status), err)
@@ -125,7 +142,11 @@ func (s *sender) changeFile(c *cobra.Command, f *fileFlags, data string, e statu
 
 // statementsAbout returns e for each range that it would change. A correction names the batch, and reaches each range's event in it.
 // shown is the licence of ranges that no affirmation links to one, or nil.
-func statementsAbout(ranges []signedRange, e statuslog.Event, shown *trust.Subject) (all []statement.Statement, _ error) {
+func statementsAbout(
+	ranges []signedRange,
+	e statuslog.Event,
+	shown *trust.Subject,
+) (all []statement.Statement, _ error) {
 	for _, r := range ranges {
 		own := statement.Statement{Event: e, Own: stateOf(r.Statuses), Linked: cmp.Or(r.licence(), shown)}
 		own.Kind = statuslog.KindFile
@@ -143,10 +164,14 @@ func statementsAbout(ranges []signedRange, e statuslog.Event, shown *trust.Subje
 		all = append(all, own)
 	}
 	if len(all) == 0 && slices.ContainsFunc(ranges, func(r signedRange) bool { return r.licence() != nil }) {
-		return nil, errors.New("the file has no status of its own; nothing was sent. Lift that of its licence with --identifier")
+		return nil, errors.New(
+			"the file has no status of its own; nothing was sent. Lift that of its licence with --identifier",
+		)
 	}
 	if len(all) == 0 {
-		return nil, errors.New("the file has no status to lift; nothing was sent. `hutong issuer affirm` states that a file is in force")
+		return nil, errors.New(
+			"the file has no status to lift; nothing was sent. `hutong issuer affirm` states that a file is in force",
+		)
 	}
 	return all, nil
 }

@@ -18,7 +18,11 @@ import (
 )
 
 func issuerImport() *cobra.Command {
-	c := cli.Command("import FILE…", cobra.MinimumNArgs(1), "Import CRLs of the authority's CA, or the national list of ended seals")
+	c := cli.Command(
+		"import FILE…",
+		cobra.MinimumNArgs(1),
+		"Import CRLs of the authority's CA, or the national list of ended seals",
+	)
 	c.Long = `A CRL is DER, PEM or base64. Its CA must be one of the authority's anchors or must have certified one.
 A list of seals is a JSON array or CSV with sealCode, sealName, revocationTime and optionally invalidType. A seal without invalidType counts as lost.
 The command logs what the status log lacks, so it may be repeated after an interruption or with a longer list.`
@@ -57,8 +61,19 @@ func (s *sender) importCRLs(c *cobra.Command, files []string, crls []*certs.CRL)
 	}
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		for _, o := range out {
-			w.Printf("%s: CRL %s of %s, valid until %s, %d entries: %d new, %d changed, %d lifted, %d kept, in %d batches\n",
-				o.File, o.Number, o.Issuer, o.NextUpdate, o.Entries, o.New, o.Changed, o.Lifted, o.Kept, o.Batches)
+			w.Printf(
+				"%s: CRL %s of %s, valid until %s, %d entries: %d new, %d changed, %d lifted, %d kept, in %d batches\n",
+				o.File,
+				o.Number,
+				o.Issuer,
+				o.NextUpdate,
+				o.Entries,
+				o.New,
+				o.Changed,
+				o.Lifted,
+				o.Kept,
+				o.Batches,
+			)
 			for _, d := range o.Defects {
 				w.Printf("  accepted despite a defect: %s\n", phrase.Message(d))
 			}
@@ -92,7 +107,9 @@ func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL)
 		Defects:    append([]string{}, crl.Defects...),
 	}
 	for {
-		part, err := whileBusy(c.Context(), cli.Stderr(c), func() (api.CRLImport, error) { return n.ImportCRL(c.Context(), token, crl.Raw) })
+		part, err := whileBusy(c.Context(), cli.Stderr(c), func() (api.CRLImport, error) {
+			return n.ImportCRL(c.Context(), token, crl.Raw)
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -105,7 +122,8 @@ func importCRL(c *cobra.Command, n *client.Client, token string, crl *certs.CRL)
 		case part.Complete:
 			return out, nil
 		case len(part.Receipts) == 0:
-			return nil, fmt.Errorf("the node reports an incomplete import but no missing events: %w", client.ErrResponse)
+			return nil, fmt.Errorf("the node reports an incomplete import but no missing events: %w",
+				client.ErrResponse)
 		}
 	}
 }

@@ -49,13 +49,33 @@ func issuerIssue() *cobra.Command {
 	dir := cli.DirFlag(c, "the authority's key directory")
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, authorityToken)
-	c.Flags().StringVar(&id, "identifier", "", "the licence's 证照标识, if it has one, so that all its forms share one status (default: the claim 证照标识)")
-	c.Flags().BoolVar(&register, "register", false, "log the content, so that the credential stays valid after a theft of the key")
+	c.Flags().StringVar(
+		&id,
+		"identifier",
+		"",
+		"the licence's 证照标识, if it has one, so that all its forms share one status (default: the claim 证照标识)",
+	)
+	c.Flags().BoolVar(
+		&register,
+		"register",
+		false,
+		"log the content, so that the credential stays valid after a theft of the key",
+	)
 	operatorFlag(c)
 	c.Flags().StringVar(&image, "png", "", "also write the image to this new file")
 	c.Flags().IntVar(&days, "days", 365, "days of validity; 0 means no expiry")
-	c.Flags().DurationVar(&presentation, "presentation", 0, "issue a presentation code with this lifetime, such as 5m, instead of a credential")
-	c.Flags().StringVar(&handle, "handle", "", "32 hexadecimal digits: the status handle of the credential that is presented (default: a new one)")
+	c.Flags().DurationVar(
+		&presentation,
+		"presentation",
+		0,
+		"issue a presentation code with this lifetime, such as 5m, instead of a credential",
+	)
+	c.Flags().StringVar(
+		&handle,
+		"handle",
+		"",
+		"32 hexadecimal digits: the status handle of the credential that is presented (default: a new one)",
+	)
 	c.Flags().StringArrayVar(&face, "claim", nil, "NAME=VALUE that the code shows; may be repeated")
 	c.MarkFlagsMutuallyExclusive("handle", "identifier")
 	return cli.Does(c, func(args []string) (err error) {
@@ -94,7 +114,8 @@ func issuerIssue() *cobra.Command {
 			if err := s.meet(c.Context()); err != nil {
 				return err
 			}
-			if err := cmp.Or(s.unanswered, s.chooseSigner(c)); err != nil { // a credential that is never printed must leave nothing in the outbox
+			// a credential that is never printed must leave nothing in the outbox
+			if err := cmp.Or(s.unanswered, s.chooseSigner(c)); err != nil {
 				return err
 			}
 		}
@@ -126,7 +147,14 @@ func issuerIssue() *cobra.Command {
 				return err
 			}
 		}
-		out := issueOutput{text, hex.EncodeToString(given[:]), claims.Presentation, claims.Issued, claims.Expires, issuance.Subject}
+		out := issueOutput{
+			text,
+			hex.EncodeToString(given[:]),
+			claims.Presentation,
+			claims.Issued,
+			claims.Expires,
+			issuance.Subject,
+		}
 		return cli.Emit(c, out, func(w i18n.Printer) { w.Printf("%s\n", text) })
 	})
 }
@@ -144,12 +172,18 @@ func typeCode(ctx context.Context, addresses, text string) (string, error) {
 
 // licenceHandle asks the node for the handle of the licence with an identifier.
 func (s *sender) licenceHandle(ctx context.Context, id string) (handle [qrcode.HandleSize]byte, err error) {
-	status, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{Province: s.authority.Province, Identifier: id, Consistency: "linearizable"})
+	status, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{
+		Province:    s.authority.Province,
+		Identifier:  id,
+		Consistency: "linearizable",
+	})
 	if err != nil {
 		return handle, err
 	}
 	if status.Handle == "" {
-		return handle, errors.New("the node returned no handle: it needs your province's authority token, a grant of the identifier's type as HT1, and no events from before that grant under a later subject key")
+		return handle, errors.New(
+			"the node returned no handle: it needs your province's authority token, a grant of the identifier's type as HT1, and no events from before that grant under a later subject key",
+		)
 	}
 	return parseHandle(status.Handle)
 }

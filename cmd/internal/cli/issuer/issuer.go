@@ -25,10 +25,24 @@ func Command() *cobra.Command {
 		cli.Section("To keep the authority's keys:", issuerInit(), issuerRotate()),
 		cli.Section("To issue credentials:", issuerIssue(), issuerAffirm(), issuerCopy()),
 		cli.Section("To change statuses:",
-			issuerChange("revoke", "Revoke a credential permanently (吊销), or give it another final --status", statuslog.StatusRevoked,
-				"revoked (吊销), rescinded (撤销), cancelled (注销) or lapsed (失效)"),
-			issuerChange("suspend", "Suspend a credential (暂扣) until it is reinstated", statuslog.StatusSuspended, ""),
-			issuerChange("reinstate", "Lift a suspension; with --corrects, reverse a final status", statuslog.StatusValid, ""),
+			issuerChange(
+				"revoke",
+				"Revoke a credential permanently (吊销), or give it another final --status",
+				statuslog.StatusRevoked,
+				"revoked (吊销), rescinded (撤销), cancelled (注销) or lapsed (失效)",
+			),
+			issuerChange(
+				"suspend",
+				"Suspend a credential (暂扣) until it is reinstated",
+				statuslog.StatusSuspended,
+				"",
+			),
+			issuerChange(
+				"reinstate",
+				"Lift a suspension; with --corrects, reverse a final status",
+				statuslog.StatusValid,
+				"",
+			),
 			issuerSeal(), issuerImport(), issuerSync(), issuerConfirm(), issuerResend()),
 		cli.Section("To inspect:", issuerShow(), issuerUses()),
 	)...)
@@ -44,14 +58,23 @@ type issuerInitOutput struct {
 
 func issuerInit() *cobra.Command {
 	var r authority.Request
-	c := cli.Command("init", cobra.NoArgs, "Create an authority's keys, its request to be listed, and a request for a certificate")
+	c := cli.Command(
+		"init",
+		cobra.NoArgs,
+		"Create an authority's keys, its request to be listed, and a request for a certificate",
+	)
 	c.Long = `With a profile or a token of the authority, a node supplies its code, name and province.
 In a directory that has the keys already, the command keeps them and only writes the request for a certificate again.`
 	dir := cli.DirFlag(c, "the authority's key directory; it may have other files")
 	c.Flags().StringVar(&r.Authority, "authority", "", "unified social credit code of the authority")
 	c.Flags().StringVar(&r.Name, "name", "", "display name of the authority")
 	c.Flags().StringVar((*string)(&r.Province), "province", "", "code of its province, such as 310000")
-	c.Flags().StringVar(&r.ID, "id", "", "requested id in the province's trust list: a-z, 0-9, dot and hyphen (default: the code in lower case)")
+	c.Flags().StringVar(
+		&r.ID,
+		"id",
+		"",
+		"requested id in the province's trust list: a-z, 0-9, dot and hyphen (default: the code in lower case)",
+	)
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, authorityToken)
 	return cli.Does(c, func([]string) (err error) {
@@ -71,8 +94,12 @@ In a directory that has the keys already, the command keeps them and only writes
 		out := issuerInitOutput{*dir, a.Province, a.Authority, a.ID, a.Digest}
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s (%s), request digest\n  %s\n", a.Name, a.Authority, out.Request)
-			w.Printf("Send %s to the operator of province %s.\n", filepath.Join(*dir, authority.RequestFile), a.Province)
-			w.Printf("If the province's roots are those of licensed CAs, first send %s to such a CA, and enclose its certificate.\n", filepath.Join(*dir, authority.CSRFile))
+			w.Printf("Send %s to the operator of province %s.\n",
+				filepath.Join(*dir, authority.RequestFile), a.Province)
+			w.Printf(
+				"If the province's roots are those of licensed CAs, first send %s to such a CA, and enclose its certificate.\n",
+				filepath.Join(*dir, authority.CSRFile),
+			)
 		})
 	})
 }
@@ -84,7 +111,9 @@ func complete(ctx context.Context, r *authority.Request, addresses, tokenFile st
 	}
 	n, token, err := dial(addresses, tokenFile)
 	if errors.Is(err, cli.ErrNoNode) || errors.Is(err, cli.ErrNoToken) {
-		return errors.New("give --authority, --name and --province, or first run `hutong use` with the authority's profile")
+		return errors.New(
+			"give --authority, --name and --province, or first run `hutong use` with the authority's profile",
+		)
 	} else if err != nil {
 		return err
 	}
@@ -94,7 +123,10 @@ func complete(ctx context.Context, r *authority.Request, addresses, tokenFile st
 	case err != nil:
 		return fmt.Errorf("without --authority, --name and --province, a node must name the authority: %w", err)
 	case differs(r.Authority, listed.Authority) || differs(r.Province, listed.Province):
-		return fmt.Errorf("the token belongs to authority %s in %s; for another, give --authority, --name and --province", listed.Authority, listed.Province)
+		return fmt.Errorf(
+			"the token belongs to authority %s in %s; for another, give --authority, --name and --province",
+			listed.Authority, listed.Province,
+		)
 	case r.Name == "" && listed.Name == "":
 		return errors.New("the trust list does not have the authority's name yet; give it with --name")
 	}
@@ -112,7 +144,9 @@ func create(c *cobra.Command, dir string, r authority.Request) (*authority.Autho
 	if err != nil {
 		return nil, err
 	}
-	a, err := authority.Create(dir, protector, r.Province, r.Authority, r.Name, cmp.Or(r.ID, strings.ToLower(r.Authority)))
+	a, err := authority.Create(
+		dir, protector, r.Province, r.Authority, r.Name, cmp.Or(r.ID, strings.ToLower(r.Authority)),
+	)
 	return a, cli.Usage(err, trust.Malformed)
 }
 
@@ -122,8 +156,12 @@ func reopen(c *cobra.Command, dir string, r authority.Request) (*authority.Autho
 	if err != nil {
 		return nil, err
 	}
-	if differs(r.Authority, a.Authority) || differs(r.Province, a.Province) || differs(r.Name, a.Name) || differs(r.ID, a.ID) {
-		return nil, fmt.Errorf("%s already has the keys of %s (%s) with the id %s; choose a new directory with --dir", dir, a.Name, a.Authority, a.ID)
+	if differs(r.Authority, a.Authority) ||
+		differs(r.Province, a.Province) ||
+		differs(r.Name, a.Name) ||
+		differs(r.ID, a.ID) {
+		return nil, fmt.Errorf("%s already has the keys of %s (%s) with the id %s; choose a new directory with --dir",
+			dir, a.Name, a.Authority, a.ID)
 	}
 	cli.Stderr(c).Printf("the keys exist already, and stay as they are\n")
 	return a, nil
@@ -133,7 +171,8 @@ func issuerRotate() *cobra.Command {
 	c := cli.Command("rotate", cobra.NoArgs, "Generate a new status key and a request that names it")
 	dir := cli.DirFlag(c, "the authority's key directory")
 	return cli.Does(c, func([]string) error {
-		if _, err := authority.Load(*dir, keyfile.Protector{}); err != nil { // before a passphrase is asked for, or a lock file is left there
+		// before a passphrase is asked for, or a lock file is left there
+		if _, err := authority.Load(*dir, keyfile.Protector{}); err != nil {
 			return err
 		}
 		cli.SayDir(c, *dir)

@@ -55,7 +55,12 @@ func newWorkstation(t *testing.T) *workstation {
 	t.Chdir(t.TempDir())
 	t.Setenv(keyfile.PassphraseVariable, "a passphrase for the tests")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	_, err := profile.Remember(&profile.Profile{Name: "police", Province: "310000", Nodes: []string{node.URL}, Token: "token"})
+	_, err := profile.Remember(&profile.Profile{
+		Name:     "police",
+		Province: "310000",
+		Nodes:    []string{node.URL},
+		Token:    "token",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +101,13 @@ func TestInitBesideTheProfile(t *testing.T) {
 	d.run("show", cli.ExitDone, "It signs its statuses itself")
 
 	d.listed.Authority = seals
-	for _, line := range []string{"revoke --handle " + handle, "sync events.csv", "import ca.crl", "resend", "issue 11100000000013338W011 --register"} {
+	for _, line := range []string{
+		"revoke --handle " + handle,
+		"sync events.csv",
+		"import ca.crl",
+		"resend",
+		"issue 11100000000013338W011 --register",
+	} {
 		d.run(line, cli.ExitRefused, "belongs to authority "+police+" in 310000, but the token to "+seals)
 	}
 	if len(d.rejected) > 0 || first.Unsent() {
@@ -152,7 +163,10 @@ func TestEachSourceHasItsState(t *testing.T) {
 		first = "new state directory"
 		again = "\nstate directory"
 	)
-	for _, args := range []string{"a.url a.sql", "b.url a.sql", "a.url b.sql", "a.url --query 1", "a.url --query 2", "a.csv", "a.csv --whole"} {
+	for _, args := range []string{
+		"a.url a.sql", "b.url a.sql", "a.url b.sql", "a.url --query 1", "a.url --query 2", "a.csv",
+		"a.csv --whole",
+	} {
 		d.run("sync "+args, cli.ExitCouldNotRun, first)
 		d.run("sync "+args, cli.ExitCouldNotRun, again)
 	}

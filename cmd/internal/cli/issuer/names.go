@@ -20,7 +20,12 @@ import (
 )
 
 func localNumberFlag(c *cobra.Command, number *string) {
-	c.Flags().StringVar(number, "local-number", "", "beside a 证照标识: the province's own number of the licence, which gets the same status")
+	c.Flags().StringVar(
+		number,
+		"local-number",
+		"",
+		"beside a 证照标识: the province's own number of the licence, which gets the same status",
+	)
 }
 
 // statementOf returns e as a statement about the licence with an identifier and a local number. Either may be empty.
@@ -121,7 +126,10 @@ func stateOf(own []api.AuthorityStatus) statuslog.State {
 	if st.Status == statuslog.StatusExpired { // an end is no event's status
 		st.Status = statuslog.StatusValid
 	}
-	deciding := &statuslog.Entry{Ref: statuslog.EventRef(st.Position), Event: statuslog.Event{Status: st.Status, SourceCode: st.Source}}
+	deciding := &statuslog.Entry{
+		Ref:   statuslog.EventRef(st.Position),
+		Event: statuslog.Event{Status: st.Status, SourceCode: st.Source},
+	}
 	return statuslog.State{Status: st.Status, Since: st.Since, Final: st.Status.Final(), Entry: deciding}
 }
 
@@ -136,7 +144,9 @@ func (s *sender) supersede(ctx context.Context, issuance statuslog.Event, id str
 	}
 	from, _ := credential.ValueIn(face, fields.From)
 	if issued.Start, _ = fields.Start(from, trust.China); issued.Start > cli.Now() {
-		s.notices.Printf("WARNING: this version starts later, so the lower ones stay in force; once it has started, run `hutong issuer reinstate` with its identifier\n")
+		s.notices.Printf(
+			"WARNING: this version starts later, so the lower ones stay in force; once it has started, run `hutong issuer reinstate` with its identifier\n",
+		)
 	}
 	events, err := s.expand(ctx, issued)
 	if err != nil || len(events) == 1 {
@@ -144,7 +154,8 @@ func (s *sender) supersede(ctx context.Context, issuance statuslog.Event, id str
 	}
 	out, err := s.send(ctx, events[1:], false)
 	if out != nil && out.Proposal != nil {
-		s.notices.Printf("the lower versions stay valid until a second officer approves proposal %s in the console\n", out.Proposal.Short())
+		s.notices.Printf("the lower versions stay valid until a second officer approves proposal %s in the console\n",
+			out.Proposal.Short())
 	} else if out != nil {
 		s.notices.Printf("the lower versions are superseded: batch %d is at position %d\n", out.Number, out.Position)
 	}

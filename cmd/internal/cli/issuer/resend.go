@@ -19,10 +19,16 @@ type resendOutput struct {
 }
 
 func issuerResend() *cobra.Command {
-	c := cli.Command("resend", cobra.NoArgs, "Send the batches that the key directory has and the status log lacks, as after a restore")
+	c := cli.Command(
+		"resend",
+		cobra.NoArgs,
+		"Send the batches that the key directory has and the status log lacks, as after a restore",
+	)
 	return withSender(c, func(s *sender, _ []string) error {
 		if s.dir == "" {
-			return errors.New("only a key directory keeps what was sent; name it with --dir, or submit the changes again")
+			return errors.New(
+				"only a key directory keeps what was sent; name it with --dir, or submit the changes again",
+			)
 		}
 		if s.unanswered != nil {
 			return s.unanswered
@@ -63,8 +69,12 @@ func (s *sender) resendEvents(c *cobra.Command) error {
 	if err != nil && sent == 0 {
 		return err
 	}
-	return errors.Join(err, cli.Emitf(c, resentEventsOutput{sent},
-		"events resent: %d. Changes that were made without this directory or approved in the console must be submitted again\n", sent))
+	return errors.Join(err, cli.Emitf(
+		c,
+		resentEventsOutput{sent},
+		"events resent: %d. Changes that were made without this directory or approved in the console must be submitted again\n",
+		sent,
+	))
 }
 
 // An eventLog implements authority.EventLog for one command.

@@ -29,12 +29,23 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 	c.Flags().StringVar(&e.Reason, "reason", "", "the reason, without personal data")
 	c.Flags().StringVar(&e.SourceCode, "source-code", "", "the status code of the authority's own system, verbatim")
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	wait := c.Flags().Bool("wait-replicated", false, "wait until another province has the change, so that it survives the loss of the whole cluster")
+	wait := c.Flags().Bool(
+		"wait-replicated",
+		false,
+		"wait until another province has the change, so that it survives the loss of the whole cluster",
+	)
 	if choices != "" {
 		cli.ParsedFlag(c, &e.Status, parseStatus, "status", status.String(), choices)
 	}
 	if status == statuslog.StatusValid {
-		cli.ParsedFlag(c, &e.Corrects, parseRef, "corrects", "", "POSITION or POSITION/INDEX of the event whose final status is reversed")
+		cli.ParsedFlag(
+			c,
+			&e.Corrects,
+			parseRef,
+			"corrects",
+			"",
+			"POSITION or POSITION/INDEX of the event whose final status is reversed",
+		)
 	}
 	return withSender(c, func(s *sender, args []string) (err error) {
 		if *wait && s.dir == "" {
@@ -86,9 +97,12 @@ func issuerChange(verb, short string, status statuslog.Status, choices string) *
 
 type pushedOutput struct {
 	api.Receipt
-	Resent       uint64 `json:"resent,omitzero"`       // number of an earlier batch that was sent again first
-	ResentEvents bool   `json:"resentEvents,omitzero"` // earlier events without a receipt were resent
-	Published    bool   `json:"published,omitzero"`    // another province has the batch; set only with --wait-replicated
+	// number of an earlier batch that was sent again first
+	Resent uint64 `json:"resent,omitzero"`
+	// earlier events without a receipt were resent
+	ResentEvents bool `json:"resentEvents,omitzero"`
+	// another province has the batch; set only with --wait-replicated
+	Published bool `json:"published,omitzero"`
 
 	Proposal *trust.Digest  `json:"proposal,omitzero"` // the events wait for a second officer, and the receipt is empty
 	Digests  []trust.Digest `json:"digests,omitzero"`  // of the signed ranges of a sealed file
@@ -109,7 +123,11 @@ func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statusl
 	if err != nil || e.Status.Final() || e.Corrects != nil {
 		return err
 	}
-	current, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{Province: s.authority.Province, Handle: which.handle, Identifier: which.identifier})
+	current, err := s.node.LookupStatus(ctx, s.token, api.StatusRequest{
+		Province:   s.authority.Province,
+		Handle:     which.handle,
+		Identifier: which.identifier,
+	})
 	if err != nil {
 		return err
 	}
@@ -122,8 +140,13 @@ func (s *sender) prepare(ctx context.Context, which *credentialFlags, e *statusl
 }
 
 func errFinal(st api.AuthorityStatus) error {
-	return fmt.Errorf("the credential is %s since %s, which is final; nothing was sent. If that was a mistake: hutong issuer reinstate --corrects %d/%d",
-		st.Status, st.Since, st.Position.Position, st.Position.Index)
+	return fmt.Errorf(
+		"the credential is %s since %s, which is final; nothing was sent. If that was a mistake: hutong issuer reinstate --corrects %d/%d",
+		st.Status,
+		st.Since,
+		st.Position.Position,
+		st.Position.Index,
+	)
 }
 
 // send appends events as one batch, or proposes them. The result is nil unless that has succeeded. It may come with an error of the
@@ -185,7 +208,8 @@ func (s *sender) pushUnsigned(c *cobra.Command, events []statuslog.Event, waitRe
 	var nodeErr, unreplicated error
 	out.ResentEvents, err = s.authority.PushEvents(request.Events, func(key string, in api.Events) error {
 		if out.Receipt, nodeErr = s.postEvents(c.Context(), key, in); nodeErr == nil && waitReplicated {
-			_, unreplicated = s.node.PushEventsPublished(c.Context(), s.token, key, in) // the same key, so it only waits
+			// the same key, so it only waits
+			_, unreplicated = s.node.PushEventsPublished(c.Context(), s.token, key, in)
 			out.Published = unreplicated == nil
 		}
 		return authority.Outcome(nodeErr)
@@ -203,7 +227,8 @@ func (out *pushedOutput) emit(c *cobra.Command, status statuslog.Status) error {
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		defer printDigests(w, out.Digests)
 		if out.Proposal != nil {
-			w.Printf("NOT YET IN FORCE: a second officer must approve proposal %s in the console\n", out.Proposal.Short())
+			w.Printf("NOT YET IN FORCE: a second officer must approve proposal %s in the console\n",
+				out.Proposal.Short())
 			return
 		}
 		if out.Resent > 0 {
@@ -212,7 +237,8 @@ func (out *pushedOutput) emit(c *cobra.Command, status statuslog.Status) error {
 		if out.ResentEvents {
 			w.Printf("an earlier request had no receipt and was sent again first; it counts once\n")
 		}
-		w.Printf("%s: batch %d is at position %d of the status log of %s\n", w.Pick(status.Chinese(), status.String()), out.Number, out.Position, out.Province)
+		w.Printf("%s: batch %d is at position %d of the status log of %s\n",
+			w.Pick(status.Chinese(), status.String()), out.Number, out.Position, out.Province)
 		if out.Published {
 			w.Printf("replicated: another province has it\n")
 		}

@@ -28,15 +28,19 @@ func issuerSeal() *cobra.Command {
 	e := statuslog.Event{Kind: statuslog.KindSeal}
 	var which sealFlags
 	var keepCertificates, yes bool
-	c := cli.Command("seal (lost | suspend | reinstate | end) (--file FILE | --esid ID)", func(_ *cobra.Command, args []string) error {
-		if len(args) != 1 || sealActions[args[0]] == 0 {
-			return errors.New("name one action: lost, suspend, reinstate or end")
-		}
-		if e.Status = sealActions[args[0]]; e.Corrects != nil && e.Status != statuslog.StatusValid {
-			return errors.New("--corrects needs the action reinstate")
-		}
-		return nil
-	}, "Change the status of an electronic seal")
+	c := cli.Command(
+		"seal (lost | suspend | reinstate | end) (--file FILE | --esid ID)",
+		func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 || sealActions[args[0]] == 0 {
+				return errors.New("name one action: lost, suspend, reinstate or end")
+			}
+			if e.Status = sealActions[args[0]]; e.Corrects != nil && e.Status != statuslog.StatusValid {
+				return errors.New("--corrects needs the action reinstate")
+			}
+			return nil
+		},
+		"Change the status of an electronic seal",
+	)
 	c.Long = `lost (挂失): earlier sealings then need a proof of their age. Set --effective to the last time at which the seal was known to be safe.
 Whoever has the seal's key can also sign without the seal. With --file, lost therefore also revokes the certificates that may use the seal.
 suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in good order; earlier sealings stay valid.`
@@ -45,8 +49,20 @@ suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in 
 	c.Flags().StringVar(&which.file, "file", "", "a licence that bears the seal, or the seal's own file")
 	c.Flags().StringVar(&e.Reason, "reason", "", "the reason, without personal data")
 	cli.TimeFlag(c, &e.Effective, "effective", "effective time, such as 2026-11-22T08:00:00Z (default: now)")
-	cli.ParsedFlag(c, &e.Corrects, parseRef, "corrects", "", "with reinstate: POSITION or POSITION/INDEX of the mistaken event")
-	c.Flags().BoolVar(&keepCertificates, "keep-certificates", false, "with lost: do not revoke the certificates that may use the seal")
+	cli.ParsedFlag(
+		c,
+		&e.Corrects,
+		parseRef,
+		"corrects",
+		"",
+		"with reinstate: POSITION or POSITION/INDEX of the mistaken event",
+	)
+	c.Flags().BoolVar(
+		&keepCertificates,
+		"keep-certificates",
+		false,
+		"with lost: do not revoke the certificates that may use the seal",
+	)
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return withSender(c, func(s *sender, _ []string) error {
 		s.warnUnlessSealMaker()
@@ -69,7 +85,10 @@ suspend (停用) lasts until reinstate. end (注销) takes a seal out of use in 
 		case p.Fault != "":
 			return trust.Refuse(trust.Malformed, "%s", p.Fault)
 		case p.Status.Final() && !e.Status.Final():
-			return fmt.Errorf("the seal is %s, which is final; nothing was sent. If that was a mistake: hutong issuer seal reinstate --corrects", p.Status)
+			return fmt.Errorf(
+				"the seal is %s, which is final; nothing was sent. If that was a mistake: hutong issuer seal reinstate --corrects",
+				p.Status,
+			)
 		}
 		out := sealOutput{Events: len(events)}
 		if err := s.submit(c.Context(), events, previews, &out); err != nil {
@@ -93,14 +112,19 @@ func withCertificates(c *cobra.Command, loss statuslog.Event, signers [][]byte, 
 		e.Subject = statuslog.CertificateSubject(signer.Issuer(), signer.SerialDER)
 		if !slices.Contains(events, e) {
 			events = append(events, e)
-			cli.Stderr(c).Printf("this certificate may use the seal: %q, digest %s\n", signer.SubjectText, signer.Digest().Short())
+			cli.Stderr(c).Printf("this certificate may use the seal: %q, digest %s\n",
+				signer.SubjectText, signer.Digest().Short())
 		}
 	}
 	if len(events) == 1 {
-		cli.Stderr(c).Printf("warning: the seal's key can still sign without the seal; have its certificate revoked too, or use --file with a licence\n")
+		cli.Stderr(c).Printf(
+			"warning: the seal's key can still sign without the seal; have its certificate revoked too, or use --file with a licence\n",
+		)
 		return events, nil
 	}
-	cli.Stderr(c).Printf("A revocation affects all that these certificates have signed. It counts only from their own authority; otherwise ask their CA.\n")
+	cli.Stderr(c).Printf(
+		"A revocation affects all that these certificates have signed. It counts only from their own authority; otherwise ask their CA.\n",
+	)
 	return events, cli.Confirm(c, yes, "Revoke them together with the seal?")
 }
 
@@ -127,7 +151,8 @@ func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) 
 	chosen := slices.DeleteFunc(slices.Clone(all), func(s credential.Seal) bool {
 		return (f.id != "" && s.ID != f.id) || (f.name != "" && s.Name != f.name)
 	})
-	if len(chosen) == 0 || slices.ContainsFunc(chosen, func(s credential.Seal) bool { return s.Subject != chosen[0].Subject }) {
+	if len(chosen) == 0 ||
+		slices.ContainsFunc(chosen, func(s credential.Seal) bool { return s.Subject != chosen[0].Subject }) {
 		for _, s := range all {
 			cli.Stderr(c).Printf("seal %q, esID %q\n", s.Name, s.ID)
 		}
@@ -141,7 +166,12 @@ func (f *sealFlags) resolve(c *cobra.Command) (seal credential.Seal, err error) 
 // list only digests.
 func sealsIn(text string) ([]credential.Seal, error) {
 	if s, err := eseal.ParseSeal([]byte(text)); err == nil {
-		return []credential.Seal{{Subject: statuslog.SealSubject(s.ID, s.Name), ID: s.ID, Name: s.Name, Signers: s.Signers}}, nil
+		return []credential.Seal{{
+			Subject: statuslog.SealSubject(s.ID, s.Name),
+			ID:      s.ID,
+			Name:    s.Name,
+			Signers: s.Signers,
+		}}, nil
 	}
 	read, err := formats.Read(text, nil)
 	if err != nil {

@@ -26,7 +26,10 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, yes b
 		return err
 	}
 	if untyped > 0 {
-		cli.Stderr(c).Printf("%d seals have no invalidType. Their licences become indeterminate unless something proves their age.\n", untyped)
+		cli.Stderr(c).Printf(
+			"%d seals have no invalidType. Their licences become indeterminate unless something proves their age.\n",
+			untyped,
+		)
 		if err := cli.Confirm(c, yes, "Import them as lost?"); err != nil {
 			return err
 		}
@@ -45,7 +48,11 @@ func (s *sender) importSeals(c *cobra.Command, rows []authority.EndedSeal, yes b
 }
 
 // newEndings returns the events of the rows that the log lacks, with their previews. It reports bad rows.
-func (s *sender) newEndings(c *cobra.Command, rows []authority.EndedSeal, out *sealOutput) (events []statuslog.Event, previews []api.EventPreview, untyped int, _ error) {
+func (s *sender) newEndings(
+	c *cobra.Command,
+	rows []authority.EndedSeal,
+	out *sealOutput,
+) (events []statuslog.Event, previews []api.EventPreview, untyped int, _ error) {
 	reject := func(row int, why any) {
 		out.BadRows = append(out.BadRows, row)
 		cli.Stderr(c).Printf("row %d: %v\n", row, why)

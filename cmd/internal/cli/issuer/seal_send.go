@@ -19,7 +19,9 @@ import (
 // warnUnlessSealMaker says whose licences the authority's events about seals reach.
 func (s *sender) warnUnlessSealMaker() {
 	if s.unanswered == nil && !s.listed.SealMaker {
-		s.notices.Printf("warning: this authority has no anchor with the role sealMaker, so its word reaches only the seals that it has used itself\n")
+		s.notices.Printf(
+			"warning: this authority has no anchor with the role sealMaker, so its word reaches only the seals that it has used itself\n",
+		)
 	}
 }
 
@@ -33,7 +35,9 @@ func (s *sender) request(events []statuslog.Event) api.Events {
 
 // preview returns what each of at most statuslog.MaxEvents events would do.
 func (s *sender) preview(ctx context.Context, events []statuslog.Event) ([]api.EventPreview, error) {
-	previews, err := whileBusy(ctx, s.notices, func() ([]api.EventPreview, error) { return s.node.Preview(ctx, s.token, s.request(events)) })
+	previews, err := whileBusy(ctx, s.notices, func() ([]api.EventPreview, error) {
+		return s.node.Preview(ctx, s.token, s.request(events))
+	})
 	if err == nil && len(previews) != len(events) {
 		err = fmt.Errorf("the node previewed %d of %d events", len(previews), len(events))
 	}
@@ -42,7 +46,12 @@ func (s *sender) preview(ctx context.Context, events []statuslog.Event) ([]api.E
 
 // submit sends events as one batch, or proposes them if they need a second officer. It adds the result to out.
 // The cluster's requests need no outbox, because repeating an event about a seal or a file is harmless.
-func (s *sender) submit(ctx context.Context, events []statuslog.Event, previews []api.EventPreview, out *sealOutput) (err error) {
+func (s *sender) submit(
+	ctx context.Context,
+	events []statuslog.Event,
+	previews []api.EventPreview,
+	out *sealOutput,
+) (err error) {
 	var receipt api.Receipt
 	switch key := client.NewKey(); {
 	case !s.operator:
@@ -52,7 +61,9 @@ func (s *sender) submit(ctx context.Context, events []statuslog.Event, previews 
 		}
 		_, err = s.push(events, s.post(ctx, &receipt))
 	case slices.ContainsFunc(previews, func(p api.EventPreview) bool { return p.Approval }):
-		proposal, err := whileBusy(ctx, s.notices, func() (api.Proposal, error) { return s.node.Propose(ctx, s.token, key, s.request(events)) })
+		proposal, err := whileBusy(ctx, s.notices, func() (api.Proposal, error) {
+			return s.node.Propose(ctx, s.token, key, s.request(events))
+		})
 		out.Proposals = append(out.Proposals, proposal.ID)
 		return err
 	default:
@@ -73,7 +84,8 @@ type sealOutput struct {
 func (out *sealOutput) emit(c *cobra.Command) error {
 	return cli.Emit(c, out, func(w i18n.Printer) {
 		for _, r := range out.Receipts {
-			w.Printf("%d events: batch %d is at position %d of the status log of %s\n", r.Count, r.Number, r.Position, r.Province)
+			w.Printf("%d events: batch %d is at position %d of the status log of %s\n",
+				r.Count, r.Number, r.Position, r.Province)
 		}
 		for _, id := range out.Proposals {
 			w.Printf("NOT YET IN FORCE: a second officer must approve proposal %s in the console\n", id.Short())

@@ -88,7 +88,11 @@ func withSender(c *cobra.Command, action func(s *sender, args []string) error) *
 }
 
 func operatorFlag(c *cobra.Command) {
-	c.Flags().Bool("operator", false, "let the cluster sign although the trust list also has a status key of the authority")
+	c.Flags().Bool(
+		"operator",
+		false,
+		"let the cluster sign although the trust list also has a status key of the authority",
+	)
 }
 
 // meet finds the authority, and says for whom the command acts. It refuses a key directory and a token of different authorities.
@@ -101,17 +105,29 @@ func (s *sender) meet(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	listed, err := whileBusy(ctx, s.notices, func() (api.AuthorityProfile, error) { return s.node.Profile(ctx, s.token) })
+	listed, err := whileBusy(ctx, s.notices, func() (api.AuthorityProfile, error) {
+		return s.node.Profile(ctx, s.token)
+	})
 	switch a := s.authority; {
 	case err != nil && (a == nil || cli.ExitCode(err) == cli.ExitRefused):
 		return err
 	case err != nil:
 		s.unanswered = err
 	case a == nil:
-		s.authority = &authority.Authority{Request: authority.Request{Province: listed.Province, Authority: listed.Authority, Name: listed.Name}}
+		s.authority = &authority.Authority{
+			Request: authority.Request{Province: listed.Province, Authority: listed.Authority, Name: listed.Name},
+		}
 	case a.Province != listed.Province || a.Authority != listed.Authority:
-		return trust.Refuse(trust.UnknownAuthority, "the key directory %s belongs to authority %s in %s, but the token to %s in %s; nothing was sent. "+
-			"Run `hutong use` with the right profile, or name the right key directory with --dir", s.dir, a.Authority, a.Province, listed.Authority, listed.Province)
+		return trust.Refuse(
+			trust.UnknownAuthority,
+			"the key directory %s belongs to authority %s in %s, but the token to %s in %s; nothing was sent. "+
+				"Run `hutong use` with the right profile, or name the right key directory with --dir",
+			s.dir,
+			a.Authority,
+			a.Province,
+			listed.Authority,
+			listed.Province,
+		)
 	}
 	s.listed = listed
 	s.notices.Printf("for authority %s\n", strings.TrimSpace(s.authority.Authority+" "+s.authority.Name))
@@ -122,14 +138,19 @@ func (s *sender) meet(ctx context.Context) (err error) {
 // Otherwise it reads the passphrase of the directory's keys.
 func (s *sender) chooseSigner(c *cobra.Command) error {
 	if s.dir == "" && !s.listed.Operated {
-		return fmt.Errorf("the cluster does not sign for authority %s; run the command in its key directory, or name that with --dir", s.authority.Authority)
+		return fmt.Errorf(
+			"the cluster does not sign for authority %s; run the command in its key directory, or name that with --dir",
+			s.authority.Authority,
+		)
 	}
 	if s.operator = s.dir == "" || c.Flag("operator").Value.String() == "true"; s.listed.Operated && !s.operator {
 		d, err := s.trustList(c.Context())
 		if err != nil {
 			return err
 		}
-		s.operator = !slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool { return a.Authority == s.authority.Authority && len(a.StatusKeys) > 0 })
+		s.operator = !slices.ContainsFunc(d.Anchors, func(a list.Anchor) bool {
+			return a.Authority == s.authority.Authority && len(a.StatusKeys) > 0
+		})
 	}
 	if s.operator || s.opened {
 		return nil
@@ -199,7 +220,9 @@ func (s *sender) postEvents(ctx context.Context, key string, in api.Events) (api
 
 // postUnsigned posts events for the cluster to sign.
 func (s *sender) postUnsigned(ctx context.Context, key string, in api.Events) (api.Receipt, error) {
-	r, err := whileBusy(ctx, s.notices, func() (api.Receipt, error) { return s.node.PushEventsOnce(ctx, s.token, key, in) })
+	r, err := whileBusy(ctx, s.notices, func() (api.Receipt, error) {
+		return s.node.PushEventsOnce(ctx, s.token, key, in)
+	})
 	if err == nil {
 		s.keep(ctx, &r, nil)
 	}
@@ -252,7 +275,10 @@ func (s *sender) lookUp(ctx context.Context, in api.StatusRequest) (api.Credenti
 	in.Province = s.authority.Province
 	status, err := s.node.LookupStatus(ctx, s.token, in)
 	if err == nil && status.Subject.IsZero() {
-		err = fmt.Errorf("the node at %s returned no subject: the token is not an authority's, or the node is in another province", s.node.Base())
+		err = fmt.Errorf(
+			"the node at %s returned no subject: the token is not an authority's, or the node is in another province",
+			s.node.Base(),
+		)
 	}
 	return status, err
 }

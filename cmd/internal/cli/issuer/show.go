@@ -38,14 +38,26 @@ type keyDirState struct {
 }
 
 func issuerShow() *cobra.Command {
-	c := cli.Command("show", cobra.NoArgs, "Show the authority, its key directory and its state at the node, or its statuses in doubt")
+	c := cli.Command(
+		"show",
+		cobra.NoArgs,
+		"Show the authority, its key directory and its state at the node, or its statuses in doubt",
+	)
 	c.Long = `A status is in doubt after a trust list or a new epoch took back an event against it. Each row repeats that event. Keep the
 genuine rows, change the others to valid, and send the file. After a new epoch, also ask the nodes of other provinces.`
 	dir := keyDirFlag(c)
 	address := cli.OptionalNodeFlag(c)
 	tokenFile := cli.TokenFlag(c, "an access token for that node")
-	doubts := c.Flags().Bool("doubts", false, "print the statuses that are in doubt, as a CSV file for hutong issuer sync")
-	disown := c.Flags().Bool("disown", false, "like --doubts, with valid in every row, if a thief wrote all these events")
+	doubts := c.Flags().Bool(
+		"doubts",
+		false,
+		"print the statuses that are in doubt, as a CSV file for hutong issuer sync",
+	)
+	disown := c.Flags().Bool(
+		"disown",
+		false,
+		"like --doubts, with valid in every row, if a thief wrote all these events",
+	)
 	return cli.Does(c, func([]string) (err error) {
 		s := &sender{dir: dir(), notices: cli.Stderr(c)}
 		table := *doubts || *disown
@@ -92,7 +104,8 @@ func (s *sender) show(c *cobra.Command) error {
 func (out showOutput) print(w i18n.Printer) {
 	w.Printf("authority %s in province %s\n", strings.TrimSpace(out.Authority+" "+out.Name), out.Province)
 	if k := out.Keys; k != nil {
-		w.Printf("key directory %s: id %s, status key %s, last signed batch %d, request digest\n  %s\n", k.Dir, k.ID, k.StatusKey, k.LastBatch, k.Request)
+		w.Printf("key directory %s: id %s, status key %s, last signed batch %d, request digest\n  %s\n",
+			k.Dir, k.ID, k.StatusKey, k.LastBatch, k.Request)
 		if k.Unsent || (out.Node != nil && out.Node.LastBatch < k.LastBatch) {
 			w.Printf("The log may lack changes of this directory; run `hutong issuer resend`.\n")
 		}
@@ -107,7 +120,9 @@ func (out showOutput) print(w i18n.Printer) {
 		w.Printf("It signs its statuses itself. Last batch in the log: %d.\n", n.LastBatch)
 	}
 	if out.Node != nil && out.Node.Overdue {
-		w.Printf("No licence of this authority is valid until it sends an issuer heartbeat; start `hutong issuer sync`.\n")
+		w.Printf(
+			"No licence of this authority is valid until it sends an issuer heartbeat; start `hutong issuer sync`.\n",
+		)
 	}
 }
 

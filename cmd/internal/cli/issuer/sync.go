@@ -31,24 +31,54 @@ type syncFlags struct {
 
 func issuerSync() *cobra.Command {
 	f := new(syncFlags)
-	c := cli.Command("sync (DATABASE.url QUERY.sql | FILE)", func(_ *cobra.Command, args []string) error { return f.nameSource(args) },
-		"Keep the statuses in the log equal to the authority's database, or send a file")
+	c := cli.Command(
+		"sync (DATABASE.url QUERY.sql | FILE)",
+		func(_ *cobra.Command, args []string) error { return f.nameSource(args) },
+		"Keep the statuses in the log equal to the authority's database, or send a file",
+	)
 	c.Long = `DATABASE.url has the address, postgres://USER:PASSWORD@HOST/DATABASE or mysql://… (default: $HUTONG_DATABASE). QUERY.sql has one SELECT statement that returns every licence.
 FILE has changes as CSV with a header line, or as one JSON object per line; - is standard input.
 The query or the file has the columns identifier or handle, and status; for sealed files without an identifier, file, content or digest. It may also have effective, expires, reason and changed.
 With a query, the command runs until it is stopped, and the trust list must have a heartbeat interval for the authority. Rows that need a person are listed in report.csv in the state directory.`
 	flags := c.Flags()
-	flags.StringVar(&f.Dir, "state", "", "directory for the connector's state and its report (default: beside the query or the file, one for each source and authority)")
+	flags.StringVar(
+		&f.Dir,
+		"state",
+		"",
+		"directory for the connector's state and its report (default: beside the query or the file, one for each source and authority)",
+	)
 	flags.StringVar(&f.database.Query, "query", "", "the SELECT statement itself, instead of QUERY.sql")
 	flags.BoolVar(&f.whole, "whole", false, "the file has every licence, so one that it lacks was deleted")
-	flags.StringSliceVar(&f.words, "map", nil, "a word of the source and its status, such as 暂停=suspended; may be repeated")
-	cli.ParsedFlag(c, &f.Zone, source.ParseZone, "zone", "", "zone of the times that have none, such as UTC or +07:00 (default: China)")
+	flags.StringSliceVar(
+		&f.words,
+		"map",
+		nil,
+		"a word of the source and its status, such as 暂停=suspended; may be repeated",
+	)
+	cli.ParsedFlag(
+		c,
+		&f.Zone,
+		source.ParseZone,
+		"zone",
+		"",
+		"zone of the times that have none, such as UTC or +07:00 (default: China)",
+	)
 	flags.BoolVar(&f.once, "once", false, "compare the whole table once and exit")
 	flags.BoolVar(&f.DryRun, "dry-run", false, "say what one run would send, and send nothing")
 	flags.DurationVar(&f.Poll, "poll", connector.DefaultPoll, "time between two reads of the changes")
-	flags.DurationVar(&f.Compare, "compare", connector.DefaultCompare, "longest time between two comparisons of the whole table")
+	flags.DurationVar(
+		&f.Compare,
+		"compare",
+		connector.DefaultCompare,
+		"longest time between two comparisons of the whole table",
+	)
 	flags.DurationVar(&f.database.Timeout, "timeout", time.Minute, "longest wait for the database's next row")
-	flags.IntVar(&f.Limit, "limit", 0, "changes of one kind in a day that need no confirmation (default: by the size of the table)")
+	flags.IntVar(
+		&f.Limit,
+		"limit",
+		0,
+		"changes of one kind in a day that need no confirmation (default: by the size of the table)",
+	)
 	return withSender(c, func(s *sender, _ []string) (err error) {
 		if s.unanswered != nil { // the connector reads the log of the token's authority
 			return s.unanswered
@@ -84,7 +114,10 @@ func parseWords(pairs []string) (map[string]statuslog.Status, error) {
 		word, name, _ := strings.Cut(pair, "=")
 		status, err := statuslog.ParseStatus(strings.TrimSpace(name))
 		if word = strings.TrimSpace(word); err != nil || (all[word] != 0 && all[word] != status) {
-			return nil, fmt.Errorf("--map %.40q: want each word once, with a status such as valid, suspended, lapsed or revoked", pair)
+			return nil, fmt.Errorf(
+				"--map %.40q: want each word once, with a status such as valid, suspended, lapsed or revoked",
+				pair,
+			)
 		}
 		all[word] = status
 	}
@@ -127,24 +160,33 @@ func (f *syncFlags) print(w i18n.Printer, out *connector.Outcome, report string)
 		w.Printf("changes that a second officer has not approved: %d\n", out.Waiting)
 	}
 	if h := out.Hold; h != nil && h.Unnamed > 0 {
-		w.Printf("No issuer heartbeat is sent. Rows that are not valid and name no licence of this authority: %d.\n", h.Unnamed)
+		w.Printf("No issuer heartbeat is sent. Rows that are not valid and name no licence of this authority: %d.\n",
+			h.Unnamed)
 		if !f.DryRun {
-			w.Printf("Mend them. If they mean no licence, run `hutong issuer confirm --state %s %s`, and then this command again.\n", f.Dir, h.Code)
+			w.Printf(
+				"Mend them. If they mean no licence, run `hutong issuer confirm --state %s %s`, and then this command again.\n",
+				f.Dir,
+				h.Code,
+			)
 		}
 	} else if h != nil {
 		if h.Rows == 0 {
 			w.Printf("The source has no rows. Check the query or the file before you confirm.\n")
 		}
-		w.Printf("A mass change is held. No longer valid: %d; valid again: %d; missing: %d; bad rows: %d.\n", h.Adverse, h.Lifted, h.Missing, h.Flawed)
+		w.Printf("A mass change is held. No longer valid: %d; valid again: %d; missing: %d; bad rows: %d.\n",
+			h.Adverse, h.Lifted, h.Missing, h.Flawed)
 		if !f.DryRun {
-			w.Printf("If it is right, run `hutong issuer confirm --state %s %s`, and then this command again.\n", f.Dir, h.Code)
+			w.Printf("If it is right, run `hutong issuer confirm --state %s %s`, and then this command again.\n",
+				f.Dir, h.Code)
 		}
 	}
 	if out.Reported > 0 {
 		w.Printf("rows that need a person: %d, in %s\n", out.Reported, report)
 	}
 	if out.Overdue {
-		w.Printf("No licence of this authority is valid until it sends an issuer heartbeat. If the file has every licence, add --whole, which sends one.\n")
+		w.Printf(
+			"No licence of this authority is valid until it sends an issuer heartbeat. If the file has every licence, add --whole, which sends one.\n",
+		)
 	}
 }
 
@@ -171,19 +213,31 @@ func (s signer) Append(ctx context.Context, number uint64, events []statuslog.Ev
 func issuerConfirm() *cobra.Command {
 	c := cli.Command("confirm CODE", cobra.ExactArgs(1), "Let a mass change go ahead that `hutong issuer sync` holds")
 	c.Long = `Read report.csv in the state directory first. The code covers the rows that were held when it was shown, and no later ones.`
-	dir := c.Flags().String("state", "", "the connector's state directory (default: the one in the current directory that holds the code)")
+	dir := c.Flags().String(
+		"state",
+		"",
+		"the connector's state directory (default: the one in the current directory that holds the code)",
+	)
 	return cli.Does(c, func(args []string) error {
 		if *dir == "" {
 			all, _ := filepath.Glob("*" + stateSuffix) // fails only for a malformed pattern
 			i := slices.IndexFunc(all, func(dir string) bool { return connector.Holds(dir, args[0]) })
 			if i < 0 {
-				return fmt.Errorf("no state directory here holds a change with the code %.40q; name the connector's with --state", args[0])
+				return fmt.Errorf(
+					"no state directory here holds a change with the code %.40q; name the connector's with --state",
+					args[0],
+				)
 			}
 			*dir = all[i]
 		}
 		if err := connector.Confirm(*dir, args[0]); err != nil {
 			return err
 		}
-		return cli.Emitf(c, map[string]string{"confirmed": args[0]}, "confirmed in %s; the connector sends the change at its next pass\n", *dir)
+		return cli.Emitf(
+			c,
+			map[string]string{"confirmed": args[0]},
+			"confirmed in %s; the connector sends the change at its next pass\n",
+			*dir,
+		)
 	})
 }

@@ -33,8 +33,11 @@ const stateSuffix = ".state"
 func (f *syncFlags) nameSource(args []string) error {
 	inline := f.database.Query != ""
 	switch {
-	case slices.ContainsFunc(args, func(a string) bool { return strings.Contains(a, "://") }): // a later error would repeat the password
-		return errors.New("put the database's address into a file, and name that file; other users can read a command line")
+	case slices.ContainsFunc(args, func(a string) bool { return strings.Contains(a, "://") }):
+		// a later error would repeat the password
+		return errors.New(
+			"put the database's address into a file, and name that file; other users can read a command line",
+		)
 	case inline && len(args) <= 1:
 		f.addressFile = strings.Join(args, "")
 	case !inline && len(args) == 2:
@@ -50,7 +53,9 @@ func (f *syncFlags) nameSource(args []string) error {
 	return nil
 }
 
-var errNoSource = errors.New("name a database and a query, as in `hutong issuer sync database.url licences.sql`, or one file of changes")
+var errNoSource = errors.New(
+	"name a database and a query, as in `hutong issuer sync database.url licences.sql`, or one file of changes",
+)
 
 // openSource sets f.Source and chooses the state directory.
 func (f *syncFlags) openSource(c *cobra.Command, a *authority.Authority) (closeSource func(), err error) {
@@ -113,20 +118,26 @@ func (f *syncFlags) openFile(c *cobra.Command, a *authority.Authority) (closeSou
 		}
 		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
 			start := make([]byte, 32)
-			if n, _ := file.ReadAt(start, 0); likeAddress.Match(start[:n]) { // as a header line, the password would appear in an error
+			// as a header line, the password would appear in an error
+			if n, _ := file.ReadAt(start, 0); likeAddress.Match(start[:n]) {
 				return nil, errors.Join(errNoSource, file.Close())
 			}
 			if err := f.makeState(c, a, f.in, detail); err != nil {
 				return nil, errors.Join(err, file.Close())
 			}
-			f.Source = source.File{Content: file, Written: time.Unix(0, min(info.ModTime().UnixNano(), started.UnixNano()))}
+			f.Source = source.File{
+				Content: file,
+				Written: time.Unix(0, min(info.ModTime().UnixNano(), started.UnixNano())),
+			}
 			return func() { file.Close() }, nil
 		}
 		defer file.Close()
 		in = file
 	}
 	if f.whole && f.Dir == "" {
-		return nil, errors.New("a pipe has no name that tells one table from another; name the table's state directory with --state")
+		return nil, errors.New(
+			"a pipe has no name that tells one table from another; name the table's state directory with --state",
+		)
 	}
 	if err := f.makeState(c, a, "pipe", detail); err != nil {
 		return nil, err

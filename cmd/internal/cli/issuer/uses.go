@@ -53,7 +53,14 @@ func printUses(w i18n.Printer, uses api.Uses) {
 	var rows cli.Table
 	for _, u := range uses.Uses {
 		if u.Query != "" {
-			rows.Row(u.Time, u.Province, u.Requester, phrase.New("%s: %s", u.Operation, phrase.Word(u.Outcome)), phrase.New("query %s, legal basis %s", u.Query, u.LegalBasis), u.Purpose)
+			rows.Row(
+				u.Time,
+				u.Province,
+				u.Requester,
+				phrase.New("%s: %s", u.Operation, phrase.Word(u.Outcome)),
+				phrase.New("query %s, legal basis %s", u.Query, u.LegalBasis),
+				u.Purpose,
+			)
 			continue
 		}
 		var why []string
@@ -77,7 +84,8 @@ func printUses(w i18n.Printer, uses api.Uses) {
 		if g.Province == "" {
 			w.Printf("incomplete: records from %s to %s may be missing: %s\n", g.From, g.Until, cause)
 		} else {
-			w.Printf("incomplete: records of checks in %s from %s to %s may be missing: %s\n", g.Province, g.From, g.Until, cause)
+			w.Printf("incomplete: records of checks in %s from %s to %s may be missing: %s\n",
+				g.Province, g.From, g.Until, cause)
 		}
 	}
 	if len(uses.Missing) > 0 {

@@ -29,11 +29,35 @@ func nationalAdmit() *cobra.Command {
 	var terms coordinator.Terms
 	c := cli.Command("admit REQUEST.json", cobra.ExactArgs(1),
 		"Add a province to the draft or replace its keys; with a root of your own, also issue its CA certificate")
-	c.Flags().StringArrayVar(&terms.Types, "type", nil, "credential type that the province may grant, or a prefix followed by * (default: all); may be repeated")
-	c.Flags().StringArrayVar(&terms.Authorities, "authority", nil, "code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated")
-	rsa := c.Flags().Bool("rsa", false, "let its sealed PDFs and time stamps use RSA of 2048 bits or more with SHA-2; --rsa=false ends that")
-	c.Flags().BoolVar(&terms.Replacing, "replace-keys", false, "allow replacing all list keys or all head keys, after theft or loss; receipts of the replaced head keys can no longer be confirmed")
-	c.Flags().StringArrayVar(&terms.Stolen, "stolen", nil, "id of a replaced or retired head key that may be stolen; its receipts can no longer be confirmed; may be repeated")
+	c.Flags().StringArrayVar(
+		&terms.Types,
+		"type",
+		nil,
+		"credential type that the province may grant, or a prefix followed by * (default: all); may be repeated",
+	)
+	c.Flags().StringArrayVar(
+		&terms.Authorities,
+		"authority",
+		nil,
+		"code of an outside issuer or ministry that the province may list, or a prefix of at least 8 characters followed by *; may be repeated",
+	)
+	rsa := c.Flags().Bool(
+		"rsa",
+		false,
+		"let its sealed PDFs and time stamps use RSA of 2048 bits or more with SHA-2; --rsa=false ends that",
+	)
+	c.Flags().BoolVar(
+		&terms.Replacing,
+		"replace-keys",
+		false,
+		"allow replacing all list keys or all head keys, after theft or loss; receipts of the replaced head keys can no longer be confirmed",
+	)
+	c.Flags().StringArrayVar(
+		&terms.Stolen,
+		"stolen",
+		nil,
+		"id of a replaced or retired head key that may be stolen; its receipts can no longer be confirmed; may be repeated",
+	)
 	ws := workspaceFlags(c)
 	admit := func(f *coordinator.Coordinator, protector keyfile.Protector, request []byte) error {
 		if c.Flags().Changed("rsa") {
@@ -44,7 +68,10 @@ func nationalAdmit() *cobra.Command {
 			return err
 		}
 		e := &done.Entry
-		out := admitOutput{e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, e.Algorithms, len(e.Peers), done.Retired}
+		out := admitOutput{
+			e.Code, e.NameZH, e.NameEN, done.Digest, done.Replaced, e.Types, e.Algorithms, len(e.Peers),
+			done.Retired,
+		}
 		return cli.Emit(c, out, func(w i18n.Printer) { printAdmitted(w, out) })
 	}
 	return cli.Does(c, func(args []string) error {
@@ -52,9 +79,12 @@ func nationalAdmit() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return ws.editWithKeys((*coordinator.Coordinator).HasOwnRoot, func(f *coordinator.Coordinator, protector keyfile.Protector) error {
-			return admit(f, protector, request)
-		})
+		return ws.editWithKeys(
+			(*coordinator.Coordinator).HasOwnRoot,
+			func(f *coordinator.Coordinator, protector keyfile.Protector) error {
+				return admit(f, protector, request)
+			},
+		)
 	})
 }
 
@@ -72,7 +102,12 @@ func printAdmitted(w i18n.Printer, out admitOutput) {
 	t.Field("algorithms", strings.Join(out.Algorithms, " "))
 	t.Print(w)
 	for _, id := range out.Retired {
-		cli.Hanging(w, 0, "Head key %s is retired, and its receipts can still be confirmed. If it may be stolen, repeat this command with --stolen and that id.", id.Short())
+		cli.Hanging(
+			w,
+			0,
+			"Head key %s is retired, and its receipts can still be confirmed. If it may be stolen, repeat this command with --stolen and that id.",
+			id.Short(),
+		)
 	}
 	w.Printf("Have the province read out its request's digest before anyone signs.\n")
 }

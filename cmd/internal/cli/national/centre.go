@@ -22,15 +22,29 @@ type centre struct {
 
 func centreFlags(c *cobra.Command) *centre {
 	o := new(centre)
-	c.Flags().StringVar(&o.dir, "centre", "", "also found and admit the centre (100000), which lists the ministries, in this key directory")
+	c.Flags().StringVar(
+		&o.dir,
+		"centre",
+		"",
+		"also found and admit the centre (100000), which lists the ministries, in this key directory",
+	)
 	c.Flags().IntVar(&o.nodes, "centre-nodes", 3, "number of the centre's nodes")
-	c.Flags().StringSliceVar(&o.hosts, "centre-host", []string{"127.0.0.1"}, "as --host of hutong province init, for the centre")
+	c.Flags().StringSliceVar(
+		&o.hosts,
+		"centre-host",
+		[]string{"127.0.0.1"},
+		"as --host of hutong province init, for the centre",
+	)
 	c.Flags().IntVar(&o.base, "centre-base-port", 7100, "as --base-port of hutong province init, for the centre")
 	return o
 }
 
 // found creates the coordinator in dir, and the centre.
-func (o *centre) found(dir string, protector keyfile.Protector, options coordinator.Options) (*coordinator.Coordinator, error) {
+func (o *centre) found(
+	dir string,
+	protector keyfile.Protector,
+	options coordinator.Options,
+) (*coordinator.Coordinator, error) {
 	if o.dir == "" {
 		return coordinator.Create(dir, protector, options, cli.Now())
 	}

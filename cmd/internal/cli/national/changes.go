@@ -17,7 +17,9 @@ func showChanges(ws *workspace) action {
 				return err
 			}
 		}
-		all, err := cli.CallNode(ws.node, func(n *client.Client) (api.CountryChanges, error) { return n.CountryChanges(c.Context(), code) })
+		all, err := cli.CallNode(ws.node, func(n *client.Client) (api.CountryChanges, error) {
+			return n.CountryChanges(c.Context(), code)
+		})
 		if err != nil {
 			return err
 		}
@@ -52,7 +54,8 @@ func printChanges(w i18n.Printer, all api.CountryChanges, oneMember bool) {
 		if oneMember || i == 0 {
 			w.Printf("\n")
 		}
-		cli.Hanging(w, 0, "%s  %s %s: %s", e.Time.Std().Local().Format("2006-01-02 15:04"), e.Province, say(w, e.Name), say(w, e.Title))
+		cli.Hanging(w, 0, "%s  %s %s: %s",
+			e.Time.Std().Local().Format("2006-01-02 15:04"), e.Province, say(w, e.Name), say(w, e.Title))
 		if oneMember {
 			for _, line := range e.Lines {
 				cli.Hanging(w, 2, "%s", say(w, line))

@@ -31,24 +31,30 @@ func setCode(ws *workspace) action {
 	o.app = c.Flags().String("app", "", "the official app or site that clerks are told to use")
 	o.shared = c.Flags().Bool("shared", false, "grant the start although another member has it, or a part of it")
 	remove := c.Flags().Bool("remove", false, "end the province's grant of the start, or remove the ministry's code")
-	return action{"code", 0, 1, "start,no-start,kind,shared,name,length,alphabet,end,app,remove", func(args []string) error {
-		if len(args) == 0 {
-			return action{run: func([]string) error { return ws.inDirectory(o.list) }}.check(c, nil)
-		}
-		var a action
-		switch member := strings.Trim(args[0], "0123456789") == ""; {
-		case member && *remove:
-			a = action{flags: "start,no-start,remove", run: ws.editing(o.withdraw)}
-		case member:
-			a = action{flags: "start,no-start,kind,shared", run: ws.editing(o.grant)}
-		case *remove:
-			a = action{flags: "remove", run: ws.editing(o.remove)}
-		default:
-			a = action{flags: "start,no-start,kind,name,length,alphabet,end,app", run: ws.editing(o.add)}
-		}
-		a.most = 1
-		return a.check(c, args)
-	}}
+	return action{
+		"code",
+		0,
+		1,
+		"start,no-start,kind,shared,name,length,alphabet,end,app,remove",
+		func(args []string) error {
+			if len(args) == 0 {
+				return action{run: func([]string) error { return ws.inDirectory(o.list) }}.check(c, nil)
+			}
+			var a action
+			switch member := strings.Trim(args[0], "0123456789") == ""; {
+			case member && *remove:
+				a = action{flags: "start,no-start,remove", run: ws.editing(o.withdraw)}
+			case member:
+				a = action{flags: "start,no-start,kind,shared", run: ws.editing(o.grant)}
+			case *remove:
+				a = action{flags: "remove", run: ws.editing(o.remove)}
+			default:
+				a = action{flags: "start,no-start,kind,name,length,alphabet,end,app", run: ws.editing(o.add)}
+			}
+			a.most = 1
+			return a.check(c, args)
+		},
+	}
 }
 
 type grantOutput struct {
@@ -71,13 +77,19 @@ func (o codeFlags) grant(f *coordinator.Coordinator, args []string) error {
 		return err
 	}
 	if *o.shared && g.Start == "" {
-		return errors.New("--shared is about a start, and --no-start says that there is none; leave out --shared, because codes without a start are always shared")
+		return errors.New(
+			"--shared is about a start, and --no-start says that there is none; leave out --shared, because codes without a start are always shared",
+		)
 	}
 	if err := f.GrantStart(code, g, *o.shared, cli.Now()); err != nil {
 		return err
 	}
-	return cli.Emitf(c, grantOutput{code, g.Start, g.Kind},
-		"%s is granted %s\nSign and publish the draft. The province then runs `hutong province set code`.\n", code, g.Describe())
+	return cli.Emitf(
+		c,
+		grantOutput{code, g.Start, g.Kind},
+		"%s is granted %s\nSign and publish the draft. The province then runs `hutong province set code`.\n",
+		code, g.Describe(),
+	)
 }
 
 func (o codeFlags) withdraw(f *coordinator.Coordinator, args []string) error {
@@ -93,7 +105,12 @@ func (o codeFlags) withdraw(f *coordinator.Coordinator, args []string) error {
 	if err := f.WithdrawStart(code, start, cli.Now()); err != nil {
 		return err
 	}
-	return cli.Emitf(c, grantOutput{Province: code, Start: start}, "%s loses its grant of %s; sign and publish the draft\n", code, pattern.DescribeStart(start))
+	return cli.Emitf(
+		c,
+		grantOutput{Province: code, Start: start},
+		"%s loses its grant of %s; sign and publish the draft\n",
+		code, pattern.DescribeStart(start),
+	)
 }
 
 func (o codeFlags) add(f *coordinator.Coordinator, args []string) error {
@@ -117,7 +134,12 @@ func (o codeFlags) remove(f *coordinator.Coordinator, args []string) error {
 	if err := f.RemoveOutsideCode(args[0], cli.Now()); err != nil {
 		return err
 	}
-	return cli.Emitf(c, map[string]string{"removed": args[0]}, "the code %s is removed from the draft; sign and publish it\n", args[0])
+	return cli.Emitf(
+		c,
+		map[string]string{"removed": args[0]},
+		"the code %s is removed from the draft; sign and publish it\n",
+		args[0],
+	)
 }
 
 type codesOutput struct {

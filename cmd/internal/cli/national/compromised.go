@@ -48,7 +48,11 @@ func nationalCompromised() *cobra.Command {
 	c.Long = `Shows the province's history at a node of another province. With --head, it pins the last head that counts: in the
 coordinator's draft or, with --key or in a signer's directory, in a list of its own that it signs at once.`
 	r := emergencyFlags(c)
-	chosen := c.Flags().String("head", "", "digest of the last head that counts, or a prefix of at least 16 digits (default: only show the history)")
+	chosen := c.Flags().String(
+		"head",
+		"",
+		"digest of the last head that counts, or a prefix of at least 16 digits (default: only show the history)",
+	)
 	reason := c.Flags().String("reason", "密钥失窃", "the reason, as free text")
 	return cli.Does(c, func(args []string) error {
 		code, err := trust.ParseProvince(args[0])
@@ -64,9 +68,15 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 			if *chosen == "" {
 				return showHistory(c, newest.Catalogue, r.node, heads)
 			}
-			at := slices.IndexFunc(heads, func(h *head.Document) bool { return strings.HasPrefix(h.Digest.String(), *chosen) })
+			at := slices.IndexFunc(heads, func(h *head.Document) bool {
+				return strings.HasPrefix(h.Digest.String(), *chosen)
+			})
 			if at < 0 || len(*chosen) < minHeadPrefix {
-				return fmt.Errorf("--head %.70q: want at least %d digits of the digest in a line of the history that starts with head", *chosen, minHeadPrefix)
+				return fmt.Errorf(
+					"--head %.70q: want at least %d digits of the digest in a line of the history that starts with head",
+					*chosen,
+					minHeadPrefix,
+				)
 			}
 			return action(heads[at])
 		}
@@ -96,7 +106,9 @@ coordinator's draft or, with --key or in a signer's directory, in a list of its 
 			if err := r.needNode(); err != nil {
 				return err
 			}
-			return pin(f.Last(), f.List, func(last *head.Document) error { return markCompromised(c, f, last, *reason) })
+			return pin(f.Last(), f.List, func(last *head.Document) error {
+				return markCompromised(c, f, last, *reason)
+			})
 		})
 	})
 }
@@ -106,14 +118,26 @@ func markCompromised(c *cobra.Command, f *coordinator.Coordinator, last *head.Do
 	if err != nil {
 		return err
 	}
-	return cli.Emitf(c, compromisedOutput{e.Code, e.Status, e.Compromised},
+	return cli.Emitf(
+		c,
+		compromisedOutput{e.Code, e.Status, e.Compromised},
 		"%s is compromised in the draft: nothing counts after head %d, with trust list %d and %d leaves; sign and publish it\n",
-		e.Code, last.Sequence, last.TrustList.Number, last.Log.Size)
+		e.Code,
+		last.Sequence,
+		last.TrustList.Number,
+		last.Log.Size,
+	)
 }
 
 // pastHeads returns the heads that a node remembers of a province's epoch, oldest first. It omits heads that do not verify, because a
 // thief's head may name any national list.
-func pastHeads(ctx context.Context, newest *national.Document, lists coordinator.Lists, node string, code trust.Province) (heads []*head.Document, _ error) {
+func pastHeads(
+	ctx context.Context,
+	newest *national.Document,
+	lists coordinator.Lists,
+	node string,
+	code trust.Province,
+) (heads []*head.Document, _ error) {
 	for skip := 0; ; {
 		path := fmt.Sprintf("/v1/trust-lists/%s/history?skip=%d", code, skip)
 		raw, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, path) })
@@ -146,7 +170,13 @@ func showHistory(c *cobra.Command, types national.Catalogue, node string, heads 
 	var history []pastHead
 	previous := &list.Document{}
 	for _, h := range heads {
-		row := pastHead{Sequence: h.Sequence, Digest: h.Digest, Issued: h.Issued, Leaves: h.Log.Size, TrustList: h.TrustList}
+		row := pastHead{
+			Sequence:  h.Sequence,
+			Digest:    h.Digest,
+			Issued:    h.Issued,
+			Leaves:    h.Log.Size,
+			TrustList: h.TrustList,
+		}
 		if h.TrustList.Digest != previous.Digest {
 			d, err := cli.TrustListAt(c.Context(), node, h.Province, h.TrustList.Digest)
 			if err != nil {
@@ -167,6 +197,8 @@ func showHistory(c *cobra.Command, types national.Catalogue, node string, heads 
 			}
 			w.Printf("  head %d of %s with %d leaves, digest %s\n", h.Sequence, h.Issued, h.Leaves, h.Digest)
 		}
-		w.Printf("Choose the last head that the province confirms as its own, and repeat the command with --head DIGEST.\n")
+		w.Printf(
+			"Choose the last head that the province confirms as its own, and repeat the command with --head DIGEST.\n",
+		)
 	})
 }

@@ -34,20 +34,32 @@ func rootCRL(ws *workspace) action {
 		if err != nil {
 			return err
 		}
-		out := importCRLOutput{Issuer: crl.IssuerText, ThisUpdate: crl.ThisUpdate, NextUpdate: crl.NextUpdate, Entries: crl.Len, CRLImport: *done}
+		out := importCRLOutput{
+			Issuer:     crl.IssuerText,
+			ThisUpdate: crl.ThisUpdate,
+			NextUpdate: crl.NextUpdate,
+			Entries:    crl.Len,
+			CRLImport:  *done,
+		}
 		if ws.typed("node") || ws.probe() {
 			n, err := f.Drafted(now)
 			if err != nil {
 				return err
 			}
-			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.Anchored { return underRevoked(d, n, now) })
+			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.Anchored {
+				return underRevoked(d, n, now)
+			})
 		}
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("CRL of %s, made %s, with %d entries\n", out.Issuer, out.ThisUpdate, out.Entries)
-			w.Printf("in the draft: %d new, %d made worse, %d holds lifted, %d kept against this CRL\n", out.New, out.Changed, out.Lifted, out.Kept)
+			w.Printf("in the draft: %d new, %d made worse, %d holds lifted, %d kept against this CRL\n",
+				out.New, out.Changed, out.Lifted, out.Kept)
 			out.print(w)
 			if out.NextUpdate <= now {
-				w.Printf("Its next update was due %s. Its revocations count, but the root may have made more: get the newest CRL.\n", out.NextUpdate)
+				w.Printf(
+					"Its next update was due %s. Its revocations count, but the root may have made more: get the newest CRL.\n",
+					out.NextUpdate,
+				)
 			}
 			if crl.NamesDelta {
 				w.Printf("It names a delta CRL, which may have further revocations: import that too.\n")

@@ -14,9 +14,17 @@ import (
 )
 
 func nationalDiscard() *cobra.Command {
-	c := cli.Command("discard [--draft [CODE]]", cobra.MaximumNArgs(1), "Drop the list that is being signed, or revert changes to the draft")
+	c := cli.Command(
+		"discard [--draft [CODE]]",
+		cobra.MaximumNArgs(1),
+		"Drop the list that is being signed, or revert changes to the draft",
+	)
 	w := workspaceFlags(c)
-	never := c.Flags().Bool("never-published", false, "also drop a fully signed list; no node may ever have received it")
+	never := c.Flags().Bool(
+		"never-published",
+		false,
+		"also drop a fully signed list; no node may ever have received it",
+	)
 	revert := c.Flags().Bool("draft", false, "reset one entry of the draft, or all, to the last published list")
 	c.MarkFlagsMutuallyExclusive("draft", "never-published")
 	return cli.Does(c, func(args []string) error {
@@ -34,7 +42,11 @@ func nationalDiscard() *cobra.Command {
 				return err
 			}
 			if f.Last() != nil {
-				cli.Hanging(cli.Stderr(c), 0, "WARNING: if a signer has sent this list to a node, it still waits there and can take effect. Tell all signers not to sign it.")
+				cli.Hanging(
+					cli.Stderr(c),
+					0,
+					"WARNING: if a signer has sent this list to a node, it still waits there and can take effect. Tell all signers not to sign it.",
+				)
 			}
 			return cli.Emitf(c, struct{}{}, "%s\n", phrase.New("dropped; the draft is unchanged"))
 		})
@@ -59,5 +71,9 @@ func revertDraft(c *cobra.Command, f *coordinator.Coordinator, args []string) er
 	if published == nil {
 		return done(phrase.New("%s was never published and is no longer in the draft", code), err)
 	}
-	return done(phrase.New("%s is reset to the last published list: %s since %s", code, phrase.Word(published.Status), published.Since), err)
+	return done(
+		phrase.New("%s is reset to the last published list: %s since %s",
+			code, phrase.Word(published.Status), published.Since),
+		err,
+	)
 }

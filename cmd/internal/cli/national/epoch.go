@@ -32,7 +32,12 @@ func nationalNewEpoch() *cobra.Command {
 		"Start a new epoch of a province from an agreed status log, after equivocation or a stolen head key")
 	ws := workspaceFlags(c)
 	c.Flag("node").Usage = "address of a node; repeat it for every other province (default: the first node of each). Without --size, all must have the same log"
-	c.Flags().StringSliceVar(&without, "without", nil, "comma-separated provinces that cannot be asked; revocations that only they have are truncated")
+	c.Flags().StringSliceVar(
+		&without,
+		"without",
+		nil,
+		"comma-separated provinces that cannot be asked; revocations that only they have are truncated",
+	)
 	c.Flags().Uint64Var(&agreed.Size, "size", 0, "number of leaves in the agreed log")
 	c.Flags().StringVar(&root, "root", "", "root hash of the agreed log")
 	newEpoch := func(f *coordinator.Coordinator, code trust.Province) (err error) {
@@ -59,15 +64,23 @@ func nationalNewEpoch() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		out := epochOutput{e.Code, e.Epoch, *e.LogState, slices.DeleteFunc(held, func(h heldLog) bool { return h.Log == agreed })}
+		out := epochOutput{
+			e.Code,
+			e.Epoch,
+			*e.LogState,
+			slices.DeleteFunc(held, func(h heldLog) bool { return h.Log == agreed }),
+		}
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			w.Printf("%s begins epoch %d in the draft, with the status log of\n", out.Province, out.Epoch)
 			w.Printf("  %d leaves, root %s\n", out.Log.Size, out.Log.Root)
 			for _, h := range out.Differing {
-				w.Printf("%s has another log, with %d leaves. It will truncate the leaves that the agreed log lacks.\n", h.Node, h.Log.Size)
+				w.Printf("%s has another log, with %d leaves. It will truncate the leaves that the agreed log lacks.\n",
+					h.Node, h.Log.Size)
 			}
 			if len(out.Differing) > 0 {
-				w.Printf("Unless the province publishes those leaves again, their revocations are in doubt there and unknown everywhere else.\n")
+				w.Printf(
+					"Unless the province publishes those leaves again, their revocations are in doubt there and unknown everywhere else.\n",
+				)
 			}
 			w.Printf("Sign and publish it; then the province signs and publishes a trust list of that epoch.\n")
 		})
@@ -101,7 +114,12 @@ type heldLog struct {
 
 // heldLogs asks the nodes for the province's log. A published batch may exist in only one other province, so it refuses unless each
 // admitted province with a cluster is among the nodes or in without.
-func heldLogs(ctx context.Context, f *coordinator.Coordinator, code trust.Province, nodes, without []string) (held []heldLog, _ error) {
+func heldLogs(
+	ctx context.Context,
+	f *coordinator.Coordinator,
+	code trust.Province,
+	nodes, without []string,
+) (held []heldLog, _ error) {
 	covered := append(slices.Clone(without), string(code))
 	for _, node := range nodes {
 		state, err := cli.NodeState(ctx, node)
@@ -109,7 +127,9 @@ func heldLogs(ctx context.Context, f *coordinator.Coordinator, code trust.Provin
 			return nil, fmt.Errorf("%w; name another node with --node, or leave its province out with --without", err)
 		}
 		covered = append(covered, string(state.Province))
-		if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool { return p.Province == code && p.Sequence == 0 }) {
+		if slices.ContainsFunc(state.Provinces, func(p api.ProvinceState) bool {
+			return p.Province == code && p.Sequence == 0
+		}) {
 			continue
 		}
 		d, err := headAt(ctx, f.CheckHead, node, code)
@@ -127,8 +147,13 @@ func heldLogs(ctx context.Context, f *coordinator.Coordinator, code trust.Provin
 		}
 	}
 	if missing != nil {
-		return nil, trust.Refuse(trust.Incomplete, "no node of %s was asked. Revocations that only they have would be truncated from the log of %s; "+
-			"add a --node of each, or accept that with --without", strings.Join(missing, ", "), code)
+		return nil, trust.Refuse(
+			trust.Incomplete,
+			"no node of %s was asked. Revocations that only they have would be truncated from the log of %s; "+
+				"add a --node of each, or accept that with --without",
+			strings.Join(missing, ", "),
+			code,
+		)
 	}
 	return held, nil
 }
@@ -141,8 +166,17 @@ func agreedLog(held []heldLog, code trust.Province) (national.LogState, error) {
 	first := held[0]
 	for _, h := range held {
 		if h.Log != first.Log {
-			return h.Log, trust.Refuse(trust.Contradiction, "the log of %s has %d leaves with root %s at %s, and %d with root %s at %s; choose one with --size and --root",
-				code, first.Log.Size, first.Log.Root, first.Node, h.Log.Size, h.Log.Root, h.Node)
+			return h.Log, trust.Refuse(
+				trust.Contradiction,
+				"the log of %s has %d leaves with root %s at %s, and %d with root %s at %s; choose one with --size and --root",
+				code,
+				first.Log.Size,
+				first.Log.Root,
+				first.Node,
+				h.Log.Size,
+				h.Log.Root,
+				h.Node,
+			)
 		}
 	}
 	return first.Log, nil

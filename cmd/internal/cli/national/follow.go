@@ -149,7 +149,11 @@ func (s source) upTo(newest *national.Document) coordinator.Lists {
 			}
 			d, err := s.List(oldest.Sequence - 1)
 			if err == nil && d.Digest != oldest.Previous {
-				err = trust.Refuse(trust.DigestMismatch, "the node's national list %d is not on the chain of list %d with digest %s; ask another node", d.Sequence, newest.Sequence, newest.Digest)
+				err = trust.Refuse(
+					trust.DigestMismatch,
+					"the node's national list %d is not on the chain of list %d with digest %s; ask another node",
+					d.Sequence, newest.Sequence, newest.Digest,
+				)
 			}
 			failure = err
 			if err == nil {
@@ -163,6 +167,7 @@ func (s source) upTo(newest *national.Document) coordinator.Lists {
 // warnIfBehind says why follow has failed, if it has.
 func (w *workspace) warnIfBehind() {
 	if w.failure != nil {
-		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: this directory may lack a newer list, because %s failed: %s", w.first(), phrase.Message(cli.Message(w.failure)))
+		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: this directory may lack a newer list, because %s failed: %s",
+			w.first(), phrase.Message(cli.Message(w.failure)))
 	}
 }

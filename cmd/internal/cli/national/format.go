@@ -21,7 +21,12 @@ type formatOutput struct {
 func setFormat(ws *workspace) action {
 	var leave []string
 	c := ws.c
-	c.Flags().StringArrayVar(&leave, "leave-behind", nil, "province that cannot read the version yet and is indeterminate until it can; may be repeated")
+	c.Flags().StringArrayVar(
+		&leave,
+		"leave-behind",
+		nil,
+		"province that cannot read the version yet and is indeterminate until it can; may be repeated",
+	)
 	return action{"format", 1, 1, "leave-behind", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		version, err := strconv.Atoi(args[0])
 		if err != nil {
@@ -30,7 +35,9 @@ func setFormat(ws *workspace) action {
 		if err := ws.needNode(); err != nil {
 			return err
 		}
-		state, err := cli.CallNode(ws.node, func(n *client.Client) (api.FederationState, error) { return n.Federation(c.Context(), "") })
+		state, err := cli.CallNode(ws.node, func(n *client.Client) (api.FederationState, error) {
+			return n.Federation(c.Context(), "")
+		})
 		if err != nil {
 			return err
 		}
@@ -64,7 +71,12 @@ func behindFormat(state *api.FederationState, version uint64, leave []string) (b
 		}
 	}
 	if len(unnamed) > 0 {
-		return nil, trust.Refuse(trust.NotReady, "not all nodes and mirrors read format version %d: %v; upgrade them first, or name them with --leave-behind", version, unnamed)
+		return nil, trust.Refuse(
+			trust.NotReady,
+			"not all nodes and mirrors read format version %d: %v; upgrade them first, or name them with --leave-behind",
+			version,
+			unnamed,
+		)
 	}
 	return behind, nil
 }

@@ -14,8 +14,10 @@ import (
 // Raising the format version requires naming every province that is behind.
 func TestBehindFormat(t *testing.T) {
 	state := &api.FederationState{Provinces: []api.FederationProvince{
-		{Province: "310000", Status: "admitted", FormatVersion: 2}, {Province: "330000", Status: "admitted", FormatVersion: 1},
-		{Province: "440000", Status: "suspended"}, {Province: "500000", Status: "withdrawn"},
+		{Province: "310000", Status: "admitted", FormatVersion: 2},
+		{Province: "330000", Status: "admitted", FormatVersion: 1},
+		{Province: "440000", Status: "suspended"},
+		{Province: "500000", Status: "withdrawn"},
 	}}
 	behind, err := behindFormat(state, 1, []string{"440000"})
 	if err != nil || !slices.Equal(behind, []trust.Province{"440000"}) {

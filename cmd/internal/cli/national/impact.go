@@ -30,7 +30,12 @@ type unknownProvince struct {
 }
 
 // impactAt applies affected to the trust list that a node has of each published province. node may be empty.
-func impactAt(ctx context.Context, f *coordinator.Coordinator, node string, affected func(*list.Document) []*list.Anchored) (m impact) {
+func impactAt(
+	ctx context.Context,
+	f *coordinator.Coordinator,
+	node string,
+	affected func(*list.Document) []*list.Anchored,
+) (m impact) {
 	if f.Last() == nil {
 		return m
 	}
@@ -48,7 +53,12 @@ func impactAt(ctx context.Context, f *coordinator.Coordinator, node string, affe
 }
 
 // currentList fetches the trust list that a province's newest head at node pins, and verifies both.
-func currentList(ctx context.Context, f *coordinator.Coordinator, node string, code trust.Province) (*list.Document, error) {
+func currentList(
+	ctx context.Context,
+	f *coordinator.Coordinator,
+	node string,
+	code trust.Province,
+) (*list.Document, error) {
 	if node == "" {
 		return nil, errNoNode
 	}

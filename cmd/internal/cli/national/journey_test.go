@@ -58,7 +58,14 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case n.lists == nil:
 		http.NotFound(w, r)
 	case route == "GET /v1/node":
-		reply(api.NodeState{Provinces: []api.ProvinceState{}, National: &api.NationalState{Sequence: n.last().Sequence, Digest: n.last().Digest, NextUpdate: n.last().NextUpdate}})
+		reply(api.NodeState{
+			Provinces: []api.ProvinceState{},
+			National: &api.NationalState{
+				Sequence:   n.last().Sequence,
+				Digest:     n.last().Digest,
+				NextUpdate: n.last().NextUpdate,
+			},
+		})
 	case route == "GET /v1/national-list":
 		d := n.last()
 		if number, err := strconv.Atoi(r.URL.Query().Get("sequence")); err == nil {
@@ -67,7 +74,15 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write(d.Raw)
 	case route == "GET /v1/country":
 		said := api.Sentence{EN: "well", ZH: "正常"}
-		reply(api.Country{Now: cli.Now(), Province: "310000", Level: api.LevelUnknown, Headline: said, Summary: said, Due: []api.Due{}, Members: []api.Member{}})
+		reply(api.Country{
+			Now:      cli.Now(),
+			Province: "310000",
+			Level:    api.LevelUnknown,
+			Headline: said,
+			Summary:  said,
+			Due:      []api.Due{},
+			Members:  []api.Member{},
+		})
 	default:
 		n.serveDrafts(w, r, body)
 	}
@@ -173,7 +188,10 @@ func (c *country) run(exit int, who, line string) string {
 
 func (c *country) carry(from, to string) {
 	trusttest.Must(0, os.MkdirAll(filepath.Dir(filepath.Join(c.dir, to)), 0o700))
-	trusttest.Must(0, os.WriteFile(filepath.Join(c.dir, to), trusttest.Must(os.ReadFile(filepath.Join(c.dir, from))), 0o600))
+	trusttest.Must(
+		0,
+		os.WriteFile(filepath.Join(c.dir, to), trusttest.Must(os.ReadFile(filepath.Join(c.dir, from))), 0o600),
+	)
 }
 
 func (c *country) list(file string) *national.Document {
@@ -193,7 +211,8 @@ func (c *country) wantInForce(number uint64, members int) {
 	c.Helper()
 	c.node.with(func() {
 		if d := c.node.last(); d.Sequence != number || len(d.Provinces) != members {
-			c.Errorf("the node has list %d with %d members, want list %d with %d", d.Sequence, len(d.Provinces), number, members)
+			c.Errorf("the node has list %d with %d members, want list %d with %d",
+				d.Sequence, len(d.Provinces), number, members)
 		}
 	})
 }
@@ -241,7 +260,8 @@ func TestOfflineWorkMakesNoRival(t *testing.T) {
 	c.carry("li/national.json", "centre/national.json")
 	c.run(0, "centre", "show")
 	if d := c.list("centre/national.json"); d.Previous != c.list("li/national.json").Digest || len(d.Provinces) != 2 {
-		t.Fatalf("the coordinator offers list %d with %d members, want the successor of the returned list with 2", d.Sequence, len(d.Provinces))
+		t.Fatalf("the coordinator offers list %d with %d members, want the successor of the returned list with 2",
+			d.Sequence, len(d.Provinces))
 	}
 	c.run(cli.ExitRefused, "centre", "sign ../zhao/national.json")
 
@@ -284,7 +304,15 @@ func TestMinorityFreezesFirst(t *testing.T) {
 
 func TestActionsRefuseForeignFlags(t *testing.T) {
 	c := found(t)
-	for _, line := range []string{"root --force", "root drop", "types add", "set", "set policy --remove", "set code 310000 --app x", "member 310000 end --reason x"} {
+	for _, line := range []string{
+		"root --force",
+		"root drop",
+		"types add",
+		"set",
+		"set policy --remove",
+		"set code 310000 --app x",
+		"member 310000 end --reason x",
+	} {
 		c.run(cli.ExitCouldNotRun, "centre", line)
 	}
 	c.run(0, "centre", "set code 310000 --start https://s.sh.gov.cn/ --kind live")

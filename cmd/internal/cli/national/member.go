@@ -28,7 +28,11 @@ type changeOutput struct {
 }
 
 func nationalMember() *cobra.Command {
-	c := cli.Command("member CODE (suspend | readmit | withdraw) --reason TEXT", cobra.ExactArgs(2), "Suspend, readmit or withdraw a province")
+	c := cli.Command(
+		"member CODE (suspend | readmit | withdraw) --reason TEXT",
+		cobra.ExactArgs(2),
+		"Suspend, readmit or withdraw a province",
+	)
 	c.Long = `suspend: makes none of the province's credentials valid until it is readmitted. With --key, or in a signer's
 directory, it signs a list with only this change at once, and needs only a node.
 
@@ -78,11 +82,17 @@ func changeStatus(c *cobra.Command, f *coordinator.Coordinator, code trust.Provi
 		return err
 	}
 	out := changeOutput{e.Code, e.Status, e.Since, e.Reason, e.LastHead}
-	return cli.Emitf(c, out, "%s is %s since %s in the draft; sign and publish it\n", out.Province, phrase.Word(out.Status), out.Since)
+	return cli.Emitf(c, out, "%s is %s since %s in the draft; sign and publish it\n",
+		out.Province, phrase.Word(out.Status), out.Since)
 }
 
 // lastHead returns the last head of a suspended province. All nodes must report the same head.
-func lastHead(ctx context.Context, f *coordinator.Coordinator, nodes []string, code trust.Province) (last *national.HeadRef, err error) {
+func lastHead(
+	ctx context.Context,
+	f *coordinator.Coordinator,
+	nodes []string,
+	code trust.Province,
+) (last *national.HeadRef, err error) {
 	for _, node := range nodes {
 		if err := checkSuspended(ctx, node, code); err != nil {
 			return nil, err
@@ -93,8 +103,17 @@ func lastHead(ctx context.Context, f *coordinator.Coordinator, nodes []string, c
 		}
 		ref := national.HeadRef{Epoch: d.Epoch, Sequence: d.Sequence, Digest: d.Digest}
 		if last != nil && ref != *last {
-			return nil, trust.Refuse(trust.Contradiction, "%s ended with head %d of epoch %d at %s, and with head %d of epoch %d at %s; try again when the nodes have synchronized",
-				code, last.Sequence, last.Epoch, nodes[0], ref.Sequence, ref.Epoch, node)
+			return nil, trust.Refuse(
+				trust.Contradiction,
+				"%s ended with head %d of epoch %d at %s, and with head %d of epoch %d at %s; try again when the nodes have synchronized",
+				code,
+				last.Sequence,
+				last.Epoch,
+				nodes[0],
+				ref.Sequence,
+				ref.Epoch,
+				node,
+			)
 		}
 		last = &ref
 	}
@@ -109,18 +128,32 @@ func checkSuspended(ctx context.Context, node string, code trust.Province) error
 		return err
 	}
 	if state.Province == code {
-		return trust.Refuse(trust.NotReady, "%s is a node of %s itself, which keeps signing heads that no other province accepts; ask a node of another province", node, code)
+		return trust.Refuse(
+			trust.NotReady,
+			"%s is a node of %s itself, which keeps signing heads that no other province accepts; ask a node of another province",
+			node,
+			code,
+		)
 	}
 	for _, p := range state.Provinces {
 		if p.Province == code && p.Status != string(national.Suspended) {
-			return trust.Refuse(trust.NotReady, "%s has %s as %s and still accepts its heads; first publish the list that suspends it to that node", node, code, p.Status)
+			return trust.Refuse(
+				trust.NotReady,
+				"%s has %s as %s and still accepts its heads; first publish the list that suspends it to that node",
+				node, code, p.Status,
+			)
 		}
 	}
 	return nil
 }
 
 // headAt fetches a province's head from a node and verifies it with signed.
-func headAt(ctx context.Context, signed func(trust.Province, *head.Document) error, node string, code trust.Province) (*head.Document, error) {
+func headAt(
+	ctx context.Context,
+	signed func(trust.Province, *head.Document) error,
+	node string,
+	code trust.Province,
+) (*head.Document, error) {
 	response, err := cli.CallNode(node, func(n *client.Client) ([]byte, error) { return n.Raw(ctx, "/v1/heads") })
 	if err != nil {
 		return nil, err

@@ -20,8 +20,16 @@ import (
 func Command() *cobra.Command {
 	return cli.Group("national", "For the national coordinator: the member provinces and their keys", slices.Concat(
 		cli.Section("To found the federation:", nationalSigner(), nationalInit(), nationalAdmit()),
-		cli.Section("To change the draft:",
-			nationalMember(), nationalCompromised(), nationalNewEpoch(), nationalRotate(), nationalRoot(), nationalTypes(), nationalSet()),
+		cli.Section(
+			"To change the draft:",
+			nationalMember(),
+			nationalCompromised(),
+			nationalNewEpoch(),
+			nationalRotate(),
+			nationalRoot(),
+			nationalTypes(),
+			nationalSet(),
+		),
 		cli.Section("To sign and publish:", nationalShow(), nationalSign(), nationalDiscard()),
 		cli.Section("To watch the members:", nationalStatus()),
 	)...)
@@ -45,7 +53,11 @@ func nationalInit() *cobra.Command {
 	var o coordinator.Options
 	c := cli.Command("init NAME [--root FILE] [SIGNER.json...]", cobra.MinimumNArgs(1),
 		"Create the coordinator's key directory, on existing roots or, for a trial, with a root of its own")
-	roots := c.Flags().StringArray("root", nil, "file with an existing root certificate; the federation then has no root key of its own; may be repeated")
+	roots := c.Flags().StringArray(
+		"root",
+		nil,
+		"file with an existing root certificate; the federation then has no root key of its own; may be repeated",
+	)
 	dir := cli.DirFlag(c, "key directory to create")
 	c.Flags().IntVar(&o.Keys, "keys", 3, "number of keys to generate here, if no SIGNER.json is given")
 	c.Flags().IntVar(&o.Threshold, "threshold", 2, "number of keys that must sign a list")
@@ -85,7 +97,11 @@ func nationalInit() *cobra.Command {
 		}
 		cli.SayDir(c, *dir)
 		if len(o.Roots) == 0 {
-			cli.Hanging(cli.Stderr(c), 0, "WARNING: a root of the coordinator's own is for trials only. 电子签名法 demands a licensed CA: for production, name the state's roots with --root.")
+			cli.Hanging(
+				cli.Stderr(c),
+				0,
+				"WARNING: a root of the coordinator's own is for trials only. 电子签名法 demands a licensed CA: for production, name the state's roots with --root.",
+			)
 		}
 		out := nationalInitOutput{Dir: *dir, Operator: o.Operator, Threshold: made.Draft.Threshold, Centre: centre.dir}
 		if len(o.Roots) > 0 {
@@ -122,7 +138,12 @@ func nationalRotate() *cobra.Command {
 	c := cli.Command("rotate [--signer FILE] [--add N] [--drop KEYID] [--threshold K]", cobra.NoArgs,
 		"Change the coordinator's keys; both the old and the new keys must sign")
 	c.Flags().IntVar(&r.Add, "add", 0, "number of keys to generate")
-	c.Flags().StringArrayVar(&r.Drop, "drop", nil, "id of a key to drop, or a prefix of at least 8 digits; may be repeated")
+	c.Flags().StringArrayVar(
+		&r.Drop,
+		"drop",
+		nil,
+		"id of a key to drop, or a prefix of at least 8 digits; may be repeated",
+	)
 	c.Flags().IntVar(&r.Threshold, "threshold", 0, "number of keys that must sign from then on (default: unchanged)")
 	signerFlag(c, &r.Signers)
 	ws := workspaceFlags(c)

@@ -25,9 +25,11 @@ func (r *relay) describe(waiting []*draft.Draft) {
 
 func brief(d *draft.Draft) phrase.Text {
 	if stopped := d.Stops(); stopped != nil {
-		return phrase.New("national list %d, digest %s: an emergency about %s, signed by %s", d.Sequence, d.Digest.Short(), joinCodes(stopped), joinKeys(d.Signed))
+		return phrase.New("national list %d, digest %s: an emergency about %s, signed by %s",
+			d.Sequence, d.Digest.Short(), joinCodes(stopped), joinKeys(d.Signed))
 	}
-	return phrase.New("national list %d, digest %s: a routine list, signed by %s", d.Sequence, d.Digest.Short(), joinKeys(d.Signed))
+	return phrase.New("national list %d, digest %s: a routine list, signed by %s",
+		d.Sequence, d.Digest.Short(), joinKeys(d.Signed))
 }
 
 func joinKeys(ids []trust.KeyID) string {
@@ -48,7 +50,12 @@ func (r *relay) previews(s *signer.Session, plan []signer.Step, own *ownDraft) (
 			p = own.preview
 		}
 		if s.OnlyAsFile(step.List) {
-			p.Warnings = append(p.Warnings, phrase.New("You signed this list as a file. If the coordinator has discarded it, stop and add --discarded."))
+			p.Warnings = append(
+				p.Warnings,
+				phrase.New(
+					"You signed this list as a file. If the coordinator has discarded it, stop and add --discarded.",
+				),
+			)
 		}
 		for _, rival := range s.Rivals(step.List) {
 			p.Warnings = append(p.Warnings, phrase.New("This voids %s.", brief(rival)))
@@ -70,13 +77,22 @@ func (r *relay) doubtPins(step signer.Step) (doubts []phrase.Text) {
 			continue
 		}
 		if state, _ := cli.NodeState(r.c.Context(), r.first()); state.Province == p.Code {
-			doubts = append(doubts, phrase.New("This node belongs to %s itself. Use a node of another province.", p.Code))
+			doubts = append(
+				doubts,
+				phrase.New("This node belongs to %s itself. Use a node of another province.", p.Code),
+			)
 		}
-		all, _ := cli.CallNode(r.first(), func(n *client.Client) (api.CountryChanges, error) { return n.CountryChanges(r.c.Context(), p.Code) })
+		all, _ := cli.CallNode(r.first(), func(n *client.Client) (api.CountryChanges, error) {
+			return n.CountryChanges(r.c.Context(), p.Code)
+		})
 		for _, w := range all.Warnings {
 			pin := p.Compromised.Head
 			if w.Recent && w.Before != nil && w.Before.Epoch == pin.Epoch && w.Before.Sequence < pin.Sequence {
-				doubts = append(doubts, phrase.New("The pinned head keeps trust list %d, in which %s", w.List, say(cli.PreviewWriter(r.c), w.Text)))
+				doubts = append(
+					doubts,
+					phrase.New("The pinned head keeps trust list %d, in which %s",
+						w.List, say(cli.PreviewWriter(r.c), w.Text)),
+				)
 			}
 		}
 	}

@@ -52,8 +52,10 @@ func (w *workspace) conclude(d *national.Document, file string, p *signing.Progr
 	err := cli.Emit(w.c, out, out.print)
 	if w.typed("node") {
 		err = cmp.Or(err, failed)
-	} else if failed = cmp.Or(failed, w.failure); failed != nil && d.Sequence > 1 { // no node runs before the first list
-		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: the list is only in the file, because %s failed: %s", w.first(), phrase.Message(cli.Message(failed)))
+	} else if failed = cmp.Or(failed, w.failure); failed != nil && d.Sequence > 1 {
+		// no node runs before the first list
+		cli.Hanging(cli.Stderr(w.c), 0, "WARNING: the list is only in the file, because %s failed: %s",
+			w.first(), phrase.Message(cli.Message(failed)))
 		if p.Complete {
 			return cmp.Or(err, w.checkHasDraft(d), error(cli.ResultError(cli.ExitIndeterminate)))
 		}
@@ -80,7 +82,11 @@ func (w *workspace) checkHasDraft(d *national.Document) error {
 	if w.f == nil || !w.f.Changed() || w.f.Expects(d.Digest) {
 		return nil
 	}
-	return trust.Refuse(trust.Incomplete, "national list %d lacks changes of the draft; sign those with `hutong national sign`", d.Sequence)
+	return trust.Refuse(
+		trust.Incomplete,
+		"national list %d lacks changes of the draft; sign those with `hutong national sign`",
+		d.Sequence,
+	)
 }
 
 // send gives a node the complete list d, and reports whether the node had it before. The coordinator's directory then counts it as published.
@@ -107,7 +113,11 @@ func (w *workspace) sendChain(n *client.Client, newest *national.Document) (befo
 		from = held.Sequence + 1
 	}
 	if from > newest.Sequence {
-		return false, trust.Refuse(trust.Rollback, "%s already has national list %d, so list %d is old; `hutong national show` fetches the newest", n.Base(), from-1, newest.Sequence)
+		return false, trust.Refuse(
+			trust.Rollback,
+			"%s already has national list %d, so list %d is old; `hutong national show` fetches the newest",
+			n.Base(), from-1, newest.Sequence,
+		)
 	}
 	chain := [][]byte{newest.Raw}
 	if w.f != nil {

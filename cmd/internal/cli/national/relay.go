@@ -36,7 +36,12 @@ func relayFlags(c *cobra.Command) *relay {
 	r := &relay{workspace: workspaceFlags(c), flags: cli.AddSignFlags(c, true)}
 	r.key = &r.flags.Key
 	c.Flag("key").Usage = "file with the signing key (default: the only one in the directory)"
-	c.Flags().BoolVar(&r.discarded, "discarded", false, "the coordinator has discarded the list that this key last signed as a file")
+	c.Flags().BoolVar(
+		&r.discarded,
+		"discarded",
+		false,
+		"the coordinator has discarded the list that this key last signed as a file",
+	)
 	c.Flags().BoolVar(&r.rival, "rival", false, "start this list although it voids another one that waits")
 	return r
 }
@@ -44,7 +49,12 @@ func relayFlags(c *cobra.Command) *relay {
 // emergencyFlags is relayFlags for a command that makes a list of its own.
 func emergencyFlags(c *cobra.Command) *relay {
 	r := relayFlags(c)
-	c.Flags().StringVar(&r.after, "after", "", "also sign the waiting list whose digest starts like this, and build on it")
+	c.Flags().StringVar(
+		&r.after,
+		"after",
+		"",
+		"also sign the waiting list whose digest starts like this, and build on it",
+	)
 	c.MarkFlagsMutuallyExclusive("after", "rival")
 	return r
 }
@@ -76,7 +86,13 @@ func (r *relay) run(action func(*signer.Session) error) error {
 	s.Abandon = r.abandon
 	s.Lost = r.lost
 	for _, d := range s.Voided {
-		cli.Hanging(cli.PreviewWriter(r.c), 0, "! National list %d with digest %s, which you signed, did not take effect. Check whether its changes are still needed.", d.Sequence, d.Digest.Short())
+		cli.Hanging(
+			cli.PreviewWriter(r.c),
+			0,
+			"! National list %d with digest %s, which you signed, did not take effect. Check whether its changes are still needed.",
+			d.Sequence,
+			d.Digest.Short(),
+		)
 	}
 	return action(s)
 }
@@ -85,7 +101,11 @@ func (r *relay) signWaiting(prefix string) error {
 	return r.run(func(s *signer.Session) error {
 		d, err := s.Choose(prefix)
 		if errors.Is(err, signer.ErrNothingWaits) {
-			return fmt.Errorf("%w, and list %d is in force; name the same node as the first signer; if that node is lost, whoever has signed must sign again at this one", err, s.InForce.Sequence)
+			return fmt.Errorf(
+				"%w, and list %d is in force; name the same node as the first signer; if that node is lost, whoever has signed must sign again at this one",
+				err,
+				s.InForce.Sequence,
+			)
 		} else if err != nil {
 			r.describe(s.Waiting)
 			return err
@@ -103,9 +123,13 @@ type ownDraft struct {
 // start signs a list that the node may not have yet.
 func (r *relay) start(s *signer.Session, d *national.Document, own *ownDraft) error {
 	others := s.Rivals(d)
-	if !r.rival && ((len(others) > 0 && s.Find(d.Digest) == nil) || slices.ContainsFunc(others, (*draft.Draft).Emergency)) {
+	if !r.rival &&
+		((len(others) > 0 && s.Find(d.Digest) == nil) || slices.ContainsFunc(others, (*draft.Draft).Emergency)) {
 		r.describe(others)
-		return trust.Refuse(trust.Contradiction, "this list would void another one that waits; complete that first, with --digest and no FILE, or add --rival")
+		return trust.Refuse(
+			trust.Contradiction,
+			"this list would void another one that waits; complete that first, with --digest and no FILE, or add --rival",
+		)
 	}
 	s.Include(d)
 	return r.sign(s, d, own)
@@ -121,7 +145,8 @@ func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) (err error
 		}
 	}
 	for _, w := range s.Waiting {
-		if _, err := s.Plan(w.Document); w.Previous == base.Digest && m.Is(w) && err == nil && !r.rival { // another signer was first
+		// another signer was first
+		if _, err := s.Plan(w.Document); w.Previous == base.Digest && m.Is(w) && err == nil && !r.rival {
 			return r.sign(s, w.Document, nil)
 		}
 		if w.Issued == now { // only a later list can defeat it
@@ -139,8 +164,11 @@ func (r *relay) emergency(s *signer.Session, m coordinator.Emergency) (err error
 	}
 	if others := s.Rivals(d); len(others) > 0 && !r.rival {
 		r.describe(others)
-		return trust.Refuse(trust.Contradiction, "another list waits. With --after DIGEST you sign it too, and any signer can complete both. "+
-			"With --rival you void it, and need signers who have not signed it")
+		return trust.Refuse(
+			trust.Contradiction,
+			"another list waits. With --after DIGEST you sign it too, and any signer can complete both. "+
+				"With --rival you void it, and need signers who have not signed it",
+		)
 	}
 	return r.sign(s, d, nil)
 }
@@ -181,24 +209,40 @@ func (r *relay) sign(s *signer.Session, d *national.Document, own *ownDraft) err
 	var out []relayedList
 	var file string
 	for i, d := range signed {
-		state, err := cli.CallNode(r.first(), func(n *client.Client) (api.NationalDrafts, error) { return n.PostNationalDraft(r.c.Context(), d.Raw) })
+		state, err := cli.CallNode(r.first(), func(n *client.Client) (api.NationalDrafts, error) {
+			return n.PostNationalDraft(r.c.Context(), d.Raw)
+		})
 		if err != nil {
-			return fmt.Errorf("sending national list %d: %w; the signature is kept, so run `hutong national sign --node URL` with this node, or with another that all signers then name", d.Sequence, err)
+			return fmt.Errorf(
+				"sending national list %d: %w; the signature is kept, so run `hutong national sign --node URL` with this node, or with another that all signers then name",
+				d.Sequence,
+				err,
+			)
 		}
 		inForce := false
 		if state.InForce >= d.Sequence {
 			held, err := r.source().List(d.Sequence)
 			if inForce = err == nil && held.Digest == d.Digest; !inForce {
-				return errors.Join(err, fmt.Errorf("another national list %d took effect first; repeat the change", d.Sequence))
+				return errors.Join(
+					err,
+					fmt.Errorf("another national list %d took effect first; repeat the change", d.Sequence),
+				)
 			}
 			if err := held.CheckFollows(d.Before); err != nil {
-				return fmt.Errorf("the node calls national list %d in force, but: %w; use another node", d.Sequence, err)
+				return fmt.Errorf("the node calls national list %d in force, but: %w; use another node",
+					d.Sequence, err)
 			}
 			if file, err = r.keepInForce(held); err != nil {
 				return err
 			}
 		}
-		out = append(out, relayedList{Number: d.Sequence, Digest: d.Digest, Changes: previews[i].Changes, Missing: d.Missing(), InForce: inForce})
+		out = append(out, relayedList{
+			Number:  d.Sequence,
+			Digest:  d.Digest,
+			Changes: previews[i].Changes,
+			Missing: d.Missing(),
+			InForce: inForce,
+		})
 	}
 	for i, l := range slices.Backward(out) {
 		if l.InForce {

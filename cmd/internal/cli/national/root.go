@@ -17,7 +17,11 @@ import (
 )
 
 func nationalRoot() *cobra.Command {
-	c := cli.Command("root [add FILE... | crl FILE | remove ROOT | replace]", cobra.ArbitraryArgs, "Show or change the root certificates that all provinces trust")
+	c := cli.Command(
+		"root [add FILE... | crl FILE | remove ROOT | replace]",
+		cobra.ArbitraryArgs,
+		"Show or change the root certificates that all provinces trust",
+	)
 	c.Long = `Without arguments, shows the roots of the draft and their imported CRLs.
 
 add FILE...: adds self-signed CA certificates, in PEM or DER.
@@ -45,7 +49,13 @@ type rootOutput struct {
 func describeRoots(roots []*certs.Certificate, d *coordinator.Draft) []rootOutput {
 	out := make([]rootOutput, len(roots))
 	for i, c := range roots {
-		out[i] = rootOutput{Subject: c.SubjectText, Fingerprint: c.Digest(), NotBefore: c.NotBefore, NotAfter: c.NotAfter, Single: !c.CA}
+		out[i] = rootOutput{
+			Subject:     c.SubjectText,
+			Fingerprint: c.Digest(),
+			NotBefore:   c.NotBefore,
+			NotAfter:    c.NotAfter,
+			Single:      !c.CA,
+		}
 		for _, crl := range d.RevokedCertificates {
 			if certs.NameOf(crl.Issuer) == c.Subject() {
 				out[i].CRL = max(out[i].CRL, crl.ThisUpdate)
@@ -58,7 +68,8 @@ func describeRoots(roots []*certs.Certificate, d *coordinator.Draft) []rootOutpu
 
 func printRoots(w i18n.Printer, roots []rootOutput) {
 	for _, r := range roots {
-		w.Printf("root %s\n  SM3 fingerprint %s\n  valid from %s to %s\n", r.Subject, r.Fingerprint, r.NotBefore, r.NotAfter)
+		w.Printf("root %s\n  SM3 fingerprint %s\n  valid from %s to %s\n",
+			r.Subject, r.Fingerprint, r.NotBefore, r.NotAfter)
 		switch {
 		case r.Single:
 			w.Printf("  a single signer, which certifies nobody\n")
@@ -83,7 +94,11 @@ func readRoots(files []string, read func([]byte) ([]*certs.Certificate, error)) 
 
 func rootAdd(ws *workspace) action {
 	c := ws.c
-	single := c.Flags().Bool("single", false, "each file is one signer's own certificate: provinces may list it, and its CA stays untrusted")
+	single := c.Flags().Bool(
+		"single",
+		false,
+		"each file is one signer's own certificate: provinces may list it, and its CA stays untrusted",
+	)
 	return action{"add", 1, -1, "single", ws.editing(func(f *coordinator.Coordinator, files []string) error {
 		read := coordinator.ReadRoots
 		if *single {
@@ -99,7 +114,9 @@ func rootAdd(ws *workspace) action {
 		out := describeRoots(roots, &f.Draft)
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out)
-			w.Printf("Compare each fingerprint with the one that the root's owner publishes. Then sign and publish the draft.\n")
+			w.Printf(
+				"Compare each fingerprint with the one that the root's owner publishes. Then sign and publish the draft.\n",
+			)
 		})
 	})}
 }
@@ -114,7 +131,9 @@ func rootReplace(ws *workspace) action {
 		out := describeRoots([]*certs.Certificate{root}, &f.Draft)
 		return cli.Emit(c, out, func(w i18n.Printer) {
 			printRoots(w, out)
-			w.Printf("Admit each province's request again, to issue its new CA certificate. Then sign and publish the draft.\n")
+			w.Printf(
+				"Admit each province's request again, to issue its new CA certificate. Then sign and publish the draft.\n",
+			)
 		})
 	}
 	return action{
@@ -157,15 +176,24 @@ func rootRemove(ws *workspace) action {
 		}
 		out := rootRemoveOutput{Root: describeRoots([]*certs.Certificate{root}, &f.Draft)[0]}
 		if f.PublishedRoot(root) {
-			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.Anchored { return coordinator.Orphans(d, n, root) })
+			out.impact = impactAt(c.Context(), f, ws.node, func(d *list.Document) []*list.Anchored {
+				return coordinator.Orphans(d, n, root)
+			})
 			out.print(cli.PreviewWriter(c))
 		}
 		switch {
 		case *force:
 		case len(out.Anchors) > 0:
-			return trust.Refuse(trust.NotChained, "%d anchors would lose their path, and none of their credentials would stay valid; to accept that, add --force", len(out.Anchors))
+			return trust.Refuse(
+				trust.NotChained,
+				"%d anchors would lose their path, and none of their credentials would stay valid; to accept that, add --force",
+				len(out.Anchors),
+			)
 		case len(out.Unknown) > 0:
-			return trust.Refuse(trust.Incomplete, "it is unknown whether anchors depend on the root; give a --node that has all trust lists, or add --force")
+			return trust.Refuse(
+				trust.Incomplete,
+				"it is unknown whether anchors depend on the root; give a --node that has all trust lists, or add --force",
+			)
 		}
 		if err := f.RemoveRoot(root, cli.Now()); err != nil {
 			return err

@@ -38,7 +38,11 @@ type shownDraft struct {
 }
 
 func nationalShow() *cobra.Command {
-	c := cli.Command("show [FILE | changes [CODE]]", cobra.MaximumNArgs(2), "Show a national list and the drafts that follow it, or the members' changes")
+	c := cli.Command(
+		"show [FILE | changes [CODE]]",
+		cobra.MaximumNArgs(2),
+		"Show a national list and the drafts that follow it, or the members' changes",
+	)
 	c.Long = `Shows the coordinator's newest list and draft, after fetching newer lists. With only --node, or outside that directory,
 it shows the node's list, and the drafts that were signed through that node.
 
@@ -171,7 +175,12 @@ func (o *showOutput) printSummary(w i18n.Printer) {
 	var t cli.Table
 	t.Header("member", "status", "epoch", "may grant")
 	for _, p := range d.Provinces {
-		t.Row(string(p.Code)+" "+cli.Truncate(w.Pick(p.NameZH, p.NameEN), nameColumns), phrase.Word(p.Status), p.Epoch, strings.Join(p.Types, " "))
+		t.Row(
+			string(p.Code)+" "+cli.Truncate(w.Pick(p.NameZH, p.NameEN), nameColumns),
+			phrase.Word(p.Status),
+			p.Epoch,
+			strings.Join(p.Types, " "),
+		)
 	}
 	t.Print(w)
 }

@@ -19,7 +19,11 @@ import (
 )
 
 func nationalSign() *cobra.Command {
-	c := cli.Command("sign [FILE]", cobra.MaximumNArgs(1), "Show the changes and add one signature; the last signature publishes the list")
+	c := cli.Command(
+		"sign [FILE]",
+		cobra.MaximumNArgs(1),
+		"Show the changes and add one signature; the last signature publishes the list",
+	)
 	c.Long = `Shows the changes to the national list and signs it with the key in this directory.
 
 The first signer names FILE, the coordinator's national.json, or works in the coordinator's directory. The list then
@@ -33,10 +37,28 @@ The first list, and any list while the node is unreachable or with --offline, is
 A FILE with all its signatures is only sent to the node. In the coordinator's directory, FILE is also taken back.
 Without a key there, the command writes the next list to national.json, even if only its dates change.`
 	r := relayFlags(c)
-	digest := c.Flags().String("digest", "", "sign the waiting list whose digest starts like this (default: the most urgent one)")
-	c.Flags().BoolVar(&r.abandon, "abandon", false, "give up the list that you signed before; the other signers must have given it up first")
-	c.Flags().StringArrayVar(&r.lost, "lost", nil, "with --abandon: id of a key that is destroyed and can never sign that list; may be repeated")
-	before := c.Flags().String("before", "", "with FILE: the previous list, to show only the changes (default: the one that the key remembers)")
+	digest := c.Flags().String(
+		"digest",
+		"",
+		"sign the waiting list whose digest starts like this (default: the most urgent one)",
+	)
+	c.Flags().BoolVar(
+		&r.abandon,
+		"abandon",
+		false,
+		"give up the list that you signed before; the other signers must have given it up first",
+	)
+	c.Flags().StringArrayVar(
+		&r.lost,
+		"lost",
+		nil,
+		"with --abandon: id of a key that is destroyed and can never sign that list; may be repeated",
+	)
+	before := c.Flags().String(
+		"before",
+		"",
+		"with FILE: the previous list, to show only the changes (default: the one that the key remembers)",
+	)
 	return cli.Does(c, func(args []string) (err error) {
 		var file string
 		if len(args) == 1 {

@@ -23,19 +23,24 @@ func nationalSigner() *cobra.Command {
 			return err
 		}
 		cli.SayDir(c, *dir)
-		return cli.Emitf(c, s, "key id %s\nKeep %s. Send %s to the coordinator, and compare the id by telephone.\n", s.ID, s.Key, s.Request)
+		return cli.Emitf(c, s, "key id %s\nKeep %s. Send %s to the coordinator, and compare the id by telephone.\n",
+			s.ID, s.Key, s.Request)
 	})
 }
 
 // signerFlag adds --signer, which appends to keys.
 func signerFlag(c *cobra.Command, keys *[]national.Key) {
-	c.Flags().Func("signer", "signer.json of a signer who keeps their own key; may be repeated", func(file string) error {
-		key, err := keydir.Parse(file, coordinator.ReadSigner)
-		if err == nil {
-			*keys = append(*keys, key)
-		}
-		return err
-	})
+	c.Flags().Func(
+		"signer",
+		"signer.json of a signer who keeps their own key; may be repeated",
+		func(file string) error {
+			key, err := keydir.Parse(file, coordinator.ReadSigner)
+			if err == nil {
+				*keys = append(*keys, key)
+			}
+			return err
+		},
+	)
 }
 
 func printSigners(w i18n.Printer, keys []national.Key) {

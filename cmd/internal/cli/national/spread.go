@@ -27,7 +27,10 @@ func awaitSpread(ctx context.Context, country func() (api.Country, error), numbe
 		state, err := country()
 		others := err != nil
 		for _, m := range state.Members {
-			if m.Local || m.Issued.IsZero() || m.Standing == registry.StandingSuspended || m.Standing == registry.StandingWithdrawn {
+			if m.Local ||
+				m.Issued.IsZero() ||
+				m.Standing == registry.StandingSuspended ||
+				m.Standing == registry.StandingWithdrawn {
 				continue
 			}
 			others = true
@@ -45,6 +48,8 @@ func (s spread) print(w i18n.Printer) {
 	if s.AlsoAt != "" {
 		w.Printf("%s has it too\n", s.AlsoAt)
 	} else if s.OnlyHere {
-		w.Printf("! No other province has confirmed it, so a restore of this cluster would lose it. Repeat this command with a node of another province.\n")
+		w.Printf(
+			"! No other province has confirmed it, so a restore of this cluster would lose it. Repeat this command with a node of another province.\n",
+		)
 	}
 }

@@ -22,11 +22,17 @@ const nameColumns = 14
 func say(w i18n.Printer, s api.Sentence) string { return i18n.Printable(w.Pick(s.ZH, s.EN)) }
 
 func nationalStatus() *cobra.Command {
-	c := cli.Command("status [CODE]", cobra.MaximumNArgs(1), "Show the state of all members and what is due, or one member with its authorities")
+	c := cli.Command(
+		"status [CODE]",
+		cobra.MaximumNArgs(1),
+		"Show the state of all members and what is due, or one member with its authorities",
+	)
 	ws := workspaceFlags(c)
 	return cli.Does(c, ws.asking(func(args []string) error {
 		if len(args) == 0 {
-			all, err := cli.CallNode(ws.node, func(n *client.Client) (api.Country, error) { return n.Country(c.Context()) })
+			all, err := cli.CallNode(ws.node, func(n *client.Client) (api.Country, error) {
+				return n.Country(c.Context())
+			})
 			if err != nil {
 				return err
 			}
@@ -38,7 +44,10 @@ func nationalStatus() *cobra.Command {
 		}
 		one, err := cli.CallNode(ws.node, func(n *client.Client) (api.MemberDetail, error) {
 			all, err := n.CountryMember(c.Context(), code, 0)
-			for page := all; err == nil && all.Next == len(all.Authorities) && all.Next > 0 && all.Next < maxAuthorities; all.Next = page.Next {
+			for page := all; err == nil &&
+				all.Next == len(all.Authorities) &&
+				all.Next > 0 &&
+				all.Next < maxAuthorities; all.Next = page.Next {
 				page, err = n.CountryMember(c.Context(), code, all.Next)
 				all.Authorities = append(all.Authorities, page.Authorities...)
 				if len(page.Authorities) == 0 {
@@ -70,8 +79,16 @@ func printCountry(w i18n.Printer, all api.Country) {
 	t.Header("member", "state", "list", "age", "format", "auth.", "uncovered", "overdue")
 	for _, m := range all.Members {
 		a := m.Authorities
-		t.Row(string(m.Province)+" "+cli.Truncate(say(w, m.Name), nameColumns), say(w, m.State), heldList(m), ageOf(m), known(m.FormatVersion > 0, m.FormatVersion),
-			known(m.TrustList > 0, a.Total), known(m.TrustList > 0, a.None), known(m.TrustList > 0, a.Overdue))
+		t.Row(
+			string(m.Province)+" "+cli.Truncate(say(w, m.Name), nameColumns),
+			say(w, m.State),
+			heldList(m),
+			ageOf(m),
+			known(m.FormatVersion > 0, m.FormatVersion),
+			known(m.TrustList > 0, a.Total),
+			known(m.TrustList > 0, a.None),
+			known(m.TrustList > 0, a.Overdue),
+		)
 	}
 	t.Print(w)
 	w.Printf("\nNational list %d is valid until %s.\n", all.National.Sequence, all.National.NextUpdate)
@@ -134,13 +151,20 @@ func printMember(w i18n.Printer, d api.MemberDetail) {
 	t.Field("  national list", heldList(m))
 	t.Field("  age", ageOf(m))
 	t.Field("  format", known(m.FormatVersion > 0, m.FormatVersion))
-	t.Field("  trust list", known(m.TrustList > 0, phrase.New("%d, valid until %s, with %d anchors", m.TrustList, m.TrustListUntil, m.Anchors)))
+	t.Field(
+		"  trust list",
+		known(
+			m.TrustList > 0,
+			phrase.New("%d, valid until %s, with %d anchors", m.TrustList, m.TrustListUntil, m.Anchors),
+		),
+	)
 	t.Print(w)
 	for _, e := range m.Evidence {
 		cli.Hanging(w, 0, "! %s", say(w, e.Text))
 	}
 	for _, r := range d.Refused {
-		cli.Hanging(w, 2, "anchor %s is rejected: %s: %s", i18n.Printable(r.ID), i18n.Printable(r.Code), phrase.Message(i18n.Printable(r.Detail)))
+		cli.Hanging(w, 2, "anchor %s is rejected: %s: %s",
+			i18n.Printable(r.ID), i18n.Printable(r.Code), phrase.Message(i18n.Printable(r.Detail)))
 	}
 	printDue(w, d.Due)
 	if len(d.Authorities) == 0 {

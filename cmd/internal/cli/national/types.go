@@ -19,7 +19,11 @@ import (
 )
 
 func nationalTypes() *cobra.Command {
-	c := cli.Command("types [add CODE | import FILE.csv | remove CODE]", cobra.ArbitraryArgs, "Show or change the catalogue that names the credential types")
+	c := cli.Command(
+		"types [add CODE | import FILE.csv | remove CODE]",
+		cobra.ArbitraryArgs,
+		"Show or change the catalogue that names the credential types",
+	)
 	c.Long = `Without arguments, shows the credential types of the draft. With --node, or outside the coordinator's directory, it
 shows those in force and who issues them.
 
@@ -39,30 +43,47 @@ func typeAdd(ws *workspace) action {
 	c.Flags().StringVar(&given.NameZH, "name", "", "Chinese name of the type")
 	c.Flags().StringVar(&given.NameEN, "name-en", "", "English name of the type")
 	c.Flags().StringVar(&given.DefinedBy, "defined-by", "", "name of the body that defines the type")
-	c.Flags().BoolVar(&given.Sensitive, "sensitive", false, "close the type in every province that does not open it; --sensitive=false removes the mark")
-	c.Flags().StringVar(&given.Kind, "nationwide", "", "which of the ten nationally recognized kinds it is, such as 驾驶证")
-	return action{"add", 1, 1, "name,name-en,defined-by,sensitive,nationwide", ws.editing(func(f *coordinator.Coordinator, args []string) error {
-		t, _ := f.Draft.Catalogue.Find(args[0])
-		t.Code = args[0]
-		for flag, set := range map[string]func(){
-			"name":       func() { t.NameZH = given.NameZH },
-			"name-en":    func() { t.NameEN = given.NameEN },
-			"defined-by": func() { t.DefinedBy = given.DefinedBy },
-			"sensitive":  func() { t.Sensitive = given.Sensitive },
-			"nationwide": func() { t.Kind = given.Kind },
-		} {
-			if c.Flags().Changed(flag) {
-				set()
+	c.Flags().BoolVar(
+		&given.Sensitive,
+		"sensitive",
+		false,
+		"close the type in every province that does not open it; --sensitive=false removes the mark",
+	)
+	c.Flags().StringVar(
+		&given.Kind,
+		"nationwide",
+		"",
+		"which of the ten nationally recognized kinds it is, such as 驾驶证",
+	)
+	return action{
+		"add",
+		1,
+		1,
+		"name,name-en,defined-by,sensitive,nationwide",
+		ws.editing(func(f *coordinator.Coordinator, args []string) error {
+			t, _ := f.Draft.Catalogue.Find(args[0])
+			t.Code = args[0]
+			for flag, set := range map[string]func(){
+				"name":       func() { t.NameZH = given.NameZH },
+				"name-en":    func() { t.NameEN = given.NameEN },
+				"defined-by": func() { t.DefinedBy = given.DefinedBy },
+				"sensitive":  func() { t.Sensitive = given.Sensitive },
+				"nationwide": func() { t.Kind = given.Kind },
+			} {
+				if c.Flags().Changed(flag) {
+					set()
+				}
 			}
-		}
-		if t.NameZH == "" || t.DefinedBy == "" {
-			return trust.Refuse(trust.Malformed, "a credential type needs --name and --defined-by")
-		}
-		if err := f.PutTypes([]national.CredentialType{t}, cli.Now()); err != nil {
-			return err
-		}
-		return cli.Emitf(c, t, "the type %s is in the draft; sign and publish it\n", f.Draft.Catalogue.Label(t.Code))
-	})}
+			if t.NameZH == "" || t.DefinedBy == "" {
+				return trust.Refuse(trust.Malformed, "a credential type needs --name and --defined-by")
+			}
+			if err := f.PutTypes([]national.CredentialType{t}, cli.Now()); err != nil {
+				return err
+			}
+			return cli.Emitf(c, t, "the type %s is in the draft; sign and publish it\n",
+				f.Draft.Catalogue.Label(t.Code))
+		}),
+	}
 }
 
 type typeImportOutput struct {
@@ -75,7 +96,9 @@ func typeImport(ws *workspace) action {
 	c := ws.c
 	return action{"import", 1, 1, "", ws.editing(func(f *coordinator.Coordinator, args []string) error {
 		before := f.Draft.Catalogue
-		entries, err := keydir.Parse(args[0], func(file []byte) ([]national.CredentialType, error) { return coordinator.ReadTypes(file, before) })
+		entries, err := keydir.Parse(args[0], func(file []byte) ([]national.CredentialType, error) {
+			return coordinator.ReadTypes(file, before)
+		})
 		if err != nil {
 			return err
 		}
@@ -93,7 +116,12 @@ func typeImport(ws *workspace) action {
 				out.Unchanged++
 			}
 		}
-		return cli.Emitf(c, out, "credential types in the draft: %d new, %d changed, %d unchanged; sign and publish it\n", out.Added, out.Changed, out.Unchanged)
+		return cli.Emitf(
+			c,
+			out,
+			"credential types in the draft: %d new, %d changed, %d unchanged; sign and publish it\n",
+			out.Added, out.Changed, out.Unchanged,
+		)
 	})}
 }
 
@@ -120,9 +148,17 @@ func typeRemove(ws *workspace) action {
 // checkUnused returns a refusal unless nobody would miss a published type. It trusts the node, which can at worst cost the type its name.
 func checkUnused(ctx context.Context, node string, t national.CredentialType) error {
 	if t.Sensitive {
-		return trust.Refuse(trust.Contradiction, "%s is sensitive, and would lose that protection; to accept that, add --force", t.NameZH)
+		return trust.Refuse(
+			trust.Contradiction,
+			"%s is sensitive, and would lose that protection; to accept that, add --force",
+			t.NameZH,
+		)
 	}
-	unknown := trust.Refuse(trust.Incomplete, "it is unknown whether %s is in use; give a --node that has all trust lists, or add --force", t.NameZH)
+	unknown := trust.Refuse(
+		trust.Incomplete,
+		"it is unknown whether %s is in use; give a --node that has all trust lists, or add --force",
+		t.NameZH,
+	)
 	if node == "" {
 		return unknown
 	}
@@ -132,7 +168,11 @@ func checkUnused(ctx context.Context, node string, t national.CredentialType) er
 	}
 	for _, other := range append(all.Types, all.Uncatalogued...) {
 		if other.Code == t.Code && len(other.IssuedIn) > 0 {
-			return trust.Refuse(trust.Contradiction, "%s is issued in %s, whose verdicts would lose the name; to accept that, add --force", t.NameZH, joinCodes(other.IssuedIn))
+			return trust.Refuse(
+				trust.Contradiction,
+				"%s is issued in %s, whose verdicts would lose the name; to accept that, add --force",
+				t.NameZH, joinCodes(other.IssuedIn),
+			)
 		}
 	}
 	for _, m := range all.Members {
@@ -163,14 +203,18 @@ func typeList(ws *workspace) action {
 			}
 			return cli.Emit(c, all, func(w i18n.Printer) { printIssued(w, all) })
 		}
-		return cli.Emit(c, map[string]national.Catalogue{"types": append(national.Catalogue{}, f.Draft.Catalogue...)}, func(w i18n.Printer) {
-			var table cli.Table
-			for _, t := range f.Draft.Catalogue {
-				table.Row(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), t.DefinedBy)
-			}
-			table.Print(w)
-			w.Printf("credential types in the draft: %d\n", len(f.Draft.Catalogue))
-		})
+		return cli.Emit(
+			c,
+			map[string]national.Catalogue{"types": append(national.Catalogue{}, f.Draft.Catalogue...)},
+			func(w i18n.Printer) {
+				var table cli.Table
+				for _, t := range f.Draft.Catalogue {
+					table.Row(t.Code, typeName(w, t.NameZH, t.NameEN, t.Sensitive), t.DefinedBy)
+				}
+				table.Print(w)
+				w.Printf("credential types in the draft: %d\n", len(f.Draft.Catalogue))
+			},
+		)
 	}
 	return action{run: func([]string) error { return ws.open(list) }}
 }

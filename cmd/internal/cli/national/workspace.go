@@ -24,7 +24,10 @@ import (
 	"github.com/hutong-project/hutong/trust/registry/national"
 )
 
-var coordinatorDir = cli.KeyDir[*coordinator.Coordinator]{Usage: "the coordinator's or a signer's key directory", Load: coordinator.Load}
+var coordinatorDir = cli.KeyDir[*coordinator.Coordinator]{
+	Usage: "the coordinator's or a signer's key directory",
+	Load:  coordinator.Load,
+}
 
 // probeTimeout bounds the first request to a node, so that one that is unreachable delays offline work only briefly.
 const probeTimeout = 5 * time.Second
@@ -51,7 +54,11 @@ type workspace struct {
 // workspaceFlags adds --dir, --node and --offline.
 func workspaceFlags(c *cobra.Command) *workspace {
 	w := &workspace{c: c, dir: cli.DirFlag(c, coordinatorDir.Usage), key: new(string)}
-	nodeclient.Flag(c.Flags(), &w.node, "address of a node; may be repeated (default: $HUTONG_NODE, the profile, or the first node of the oldest member)")
+	nodeclient.Flag(
+		c.Flags(),
+		&w.node,
+		"address of a node; may be repeated (default: $HUTONG_NODE, the profile, or the first node of the oldest member)",
+	)
 	c.Flags().BoolVar(&w.offline, "offline", false, "call no node")
 	c.MarkFlagsMutuallyExclusive("node", "offline")
 	return w
@@ -68,7 +75,9 @@ func (w *workspace) first() string {
 
 func (w *workspace) source() source { return source{w.c.Context(), w.first()} }
 
-var errNoNode = errors.New("no node is known; copy the newest national.json into this directory, or name a node with --node")
+var errNoNode = errors.New(
+	"no node is known; copy the newest national.json into this directory, or name a node with --node",
+)
 
 // needNode fails if no node is known.
 func (w *workspace) needNode() error {
@@ -87,7 +96,10 @@ func (w *workspace) open(action func() error) error {
 		}
 		err := action()
 		if errors.As(err, new(x509.UnknownAuthorityError)) && w.members == nil && coordinator.SignerFile(*w.dir) != "" {
-			return fmt.Errorf("the certificate of %s is not from a trusted CA; copy the coordinator's national.json into this directory, because it names the nodes and their CAs", w.first())
+			return fmt.Errorf(
+				"the certificate of %s is not from a trusted CA; copy the coordinator's national.json into this directory, because it names the nodes and their CAs",
+				w.first(),
+			)
 		}
 		return err
 	}
@@ -110,7 +122,10 @@ func (w *workspace) open(action func() error) error {
 // inDirectory is open for an action that needs the coordinator's directory.
 func (w *workspace) inDirectory(action func(*coordinator.Coordinator) error) error {
 	if !coordinator.IsDirectory(*w.dir) {
-		return fmt.Errorf("%s is not the coordinator's key directory; name that with --dir, or create it with `hutong national init`", *w.dir)
+		return fmt.Errorf(
+			"%s is not the coordinator's key directory; name that with --dir, or create it with `hutong national init`",
+			*w.dir,
+		)
 	}
 	return w.open(func() error { return action(w.f) })
 }
@@ -130,14 +145,18 @@ func (w *workspace) edit(action func(*coordinator.Coordinator) error) error {
 		}
 		d, err := f.Offer(cli.Now())
 		if err == nil && d != nil && f.Expects(d.Digest) {
-			cli.Hanging(cli.PreviewWriter(w.c), 0, "%s has national list %d, ready for `hutong national sign`", f.NewestFile(), d.Sequence)
+			cli.Hanging(cli.PreviewWriter(w.c), 0, "%s has national list %d, ready for `hutong national sign`",
+				f.NewestFile(), d.Sequence)
 		}
 		return err
 	})
 }
 
 // editWithKeys is like edit. It asks for the passphrase only if needed reports that the action uses a key.
-func (w *workspace) editWithKeys(needed func(*coordinator.Coordinator) bool, action func(*coordinator.Coordinator, keyfile.Protector) error) error {
+func (w *workspace) editWithKeys(
+	needed func(*coordinator.Coordinator) bool,
+	action func(*coordinator.Coordinator, keyfile.Protector) error,
+) error {
 	return w.edit(func(f *coordinator.Coordinator) (err error) {
 		var protector keyfile.Protector
 		if needed(f) {
@@ -155,7 +174,9 @@ func (w *workspace) warn(notes []phrase.Text) {
 	}
 }
 
-var errNoKey = errors.New("this directory has no signer's key; name one with --key, or make one with `hutong national signer`")
+var errNoKey = errors.New(
+	"this directory has no signer's key; name one with --key, or make one with `hutong national signer`",
+)
 
 // keyFile returns the value of --key, or else the only key in the directory.
 func (w *workspace) keyFile() (string, error) {
@@ -184,7 +205,9 @@ func (w *workspace) remembered() []*national.Document {
 // signersMembers returns the members in the newest list that the signer's key remembers, or else in a list at hand.
 func (w *workspace) signersMembers() []national.Province {
 	if known := w.remembered(); len(known) > 0 {
-		return slices.MaxFunc(known, func(a, b *national.Document) int { return cmp.Compare(a.Sequence, b.Sequence) }).Provinces
+		return slices.MaxFunc(known, func(a, b *national.Document) int {
+			return cmp.Compare(a.Sequence, b.Sequence)
+		}).Provinces
 	}
 	if w.given != nil {
 		return w.given.Provinces

@@ -40,19 +40,29 @@ type savedOutput struct {
 }
 
 func backupSave() *cobra.Command {
-	c := cli.Command("save FILE", cobra.ExactArgs(1), "Save the whole state of a node into a new file; an operator's token is needed")
+	c := cli.Command(
+		"save FILE",
+		cobra.ExactArgs(1),
+		"Save the whole state of a node into a new file; an operator's token is needed",
+	)
 	return cli.WithNode(c, cli.OperatorToken, func(node *client.Client, token string, args []string) error {
-		label, size, err := backup.Save(store.Disk, args[0], func(w io.Writer) (int64, error) { return node.Snapshot(c.Context(), token, w) })
+		label, size, err := backup.Save(store.Disk, args[0], func(w io.Writer) (int64, error) {
+			return node.Snapshot(c.Context(), token, w)
+		})
 		if err != nil {
 			return err
 		}
 		out := savedOutput{args[0], size, label}
-		err = cli.Emitf(c, out, "%s: %d bytes, the state of %s at entry %d\n", out.File, out.Bytes, out.Province, out.Index)
+		err = cli.Emitf(c, out, "%s: %d bytes, the state of %s at entry %d\n",
+			out.File, out.Bytes, out.Province, out.Index)
 		if err != nil || label.RecordsMissing == "" {
 			return err
 		}
-		cli.Stderr(c).Printf("incomplete: the backup lacks the records of queries of %s, which did not respond\n", label.RecordsMissing)
-		cli.Stderr(c).Printf("It can be restored. Keep it, and save another when `hutong status members` shows all nodes.\n")
+		cli.Stderr(c).Printf("incomplete: the backup lacks the records of queries of %s, which did not respond\n",
+			label.RecordsMissing)
+		cli.Stderr(c).Printf(
+			"It can be restored. Keep it, and save another when `hutong status members` shows all nodes.\n",
+		)
 		return cli.ResultError(cli.ExitIndeterminate)
 	})
 }
@@ -85,7 +95,10 @@ func backupInspect() *cobra.Command {
 		}
 		out, err := inspectBackup(args[0], keys)
 		if errors.Is(err, atrest.ErrKey) {
-			return fmt.Errorf("%w; run this in the province's key directory, or name a node that has the key with --config", err)
+			return fmt.Errorf(
+				"%w; run this in the province's key directory, or name a node that has the key with --config",
+				err,
+			)
 		}
 		if err != nil {
 			return err
@@ -98,7 +111,8 @@ func backupInspect() *cobra.Command {
 			w.Printf("cluster %s of province %s, by node %s at %s\n", out.Cluster, out.Province, out.Node, out.Made)
 			w.Printf("applied entry %d of term %d, national list %d\n", out.Index, out.Term, out.National)
 			if out.RecordsMissing != "" {
-				w.Printf("incomplete: the backup lacks the records of queries of %s, which did not respond\n", out.RecordsMissing)
+				w.Printf("incomplete: the backup lacks the records of queries of %s, which did not respond\n",
+					out.RecordsMissing)
 			} else if out.Records {
 				w.Printf("it has the records of queries of all nodes\n")
 			}
@@ -167,9 +181,24 @@ func backupRestore() *cobra.Command {
 every node in the backup from the same file, then start the nodes. If some nodes are gone or have new addresses, list all
 nodes of the restored cluster with --members, identically on each node. The cluster starts in recovery: it accepts no events
 and signs nothing until it has fetched its published data from the other provinces.`
-	c.Flags().StringSliceVar(&members, "members", nil, "comma-separated nodes of the restored cluster, each ID=HOST:PORT, or ID to keep the address in the backup")
-	c.Flags().BoolVar(&how.Force, "force", false, "accept a backup of another cluster of the same province, one that is older than the existing state, or members that are no majority of its voters")
-	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "declare that no other province has data of this one, and do not ask them")
+	c.Flags().StringSliceVar(
+		&members,
+		"members",
+		nil,
+		"comma-separated nodes of the restored cluster, each ID=HOST:PORT, or ID to keep the address in the backup",
+	)
+	c.Flags().BoolVar(
+		&how.Force,
+		"force",
+		false,
+		"accept a backup of another cluster of the same province, one that is older than the existing state, or members that are no majority of its voters",
+	)
+	c.Flags().BoolVar(
+		&how.NoOtherProvince,
+		"no-other-province",
+		false,
+		"declare that no other province has data of this one, and do not ask them",
+	)
 	c.Flags().BoolVar(&how.FromPlain, "from-plain", false, "accept unencrypted data, whose origin cannot be verified")
 	listFile := c.Flags().String("national", "", "for a node with a new id: the signed national list that names it")
 	// The files are opened first, because root may then become the node's user.
@@ -198,9 +227,13 @@ and signs nothing until it has fetched its published data from the other provinc
 		held, err := livesettings.Open(cfg, nil, nil)
 		out.OldAccess = err != nil || !held.Predates(out.Made)
 		return cli.Emit(c, out, func(w i18n.Printer) {
-			w.Printf("%s has the state of %s as of %s, at entry %d; %s\n", out.DataDir, out.Province, out.Made, out.Index, afterRepair(how.NoOtherProvince))
+			w.Printf("%s has the state of %s as of %s, at entry %d; %s\n",
+				out.DataDir, out.Province, out.Made, out.Index, afterRepair(how.NoOtherProvince))
 			if out.OldAccess {
-				w.Printf("WARNING: unless another node has kept its settings, access is that of %s, and tokens that were removed later work again.\n", out.Made)
+				w.Printf(
+					"WARNING: unless another node has kept its settings, access is that of %s, and tokens that were removed later work again.\n",
+					out.Made,
+				)
 				w.Printf("Once the nodes run, check `hutong province access list` and run `hutong province publish`.\n")
 			}
 		})
@@ -227,7 +260,10 @@ func readMembers(texts []string) (members []consensus.Member, err error) {
 // openBackup refuses a pipe before it opens it, which could wait for a writer.
 func openBackup(path string) (*os.File, error) {
 	if info, err := os.Stat(path); path == "-" || (err == nil && !info.Mode().IsRegular()) {
-		return nil, fmt.Errorf("a restore reads the backup twice, so %s must be a file and no pipe; save the backup into a file and name that", path)
+		return nil, fmt.Errorf(
+			"a restore reads the backup twice, so %s must be a file and no pipe; save the backup into a file and name that",
+			path,
+		)
 	}
 	file, err := os.Open(path)
 	if err != nil {

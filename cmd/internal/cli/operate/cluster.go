@@ -15,7 +15,13 @@ import (
 // ClusterCommand returns `hutong cluster`.
 func ClusterCommand() *cobra.Command {
 	return cli.Group("cluster", "Steer and repair a cluster", slices.Concat(
-		cli.Section("To run the cluster:", clusterTransferLeader(), clusterUpgrade(), clusterRole(), clusterFetchCRLs()),
+		cli.Section(
+			"To run the cluster:",
+			clusterTransferLeader(),
+			clusterUpgrade(),
+			clusterRole(),
+			clusterFetchCRLs(),
+		),
 		cli.Section("To recover:", clusterResync(), clusterRecover(), clusterGiveUp()),
 	)...)
 }
@@ -33,7 +39,11 @@ func changeMember(c *cobra.Command, n *client.Client, token, change string, in a
 }
 
 func clusterTransferLeader() *cobra.Command {
-	c := cli.Command("transfer-leader [ID]", cobra.MaximumNArgs(1), "Transfer leadership to a node (default: the most up-to-date one)")
+	c := cli.Command(
+		"transfer-leader [ID]",
+		cobra.MaximumNArgs(1),
+		"Transfer leadership to a node (default: the most up-to-date one)",
+	)
 	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
 		return changeMember(c, n, token, "transfer-leader", api.MemberChange{ID: strings.Join(args, "")})
 	})
@@ -43,8 +53,16 @@ func clusterTransferLeader() *cobra.Command {
 var roleChanges = map[string]string{"voter": "promote", "non-voter": "demote"}
 
 func clusterRole() *cobra.Command {
-	c := cli.Command("role ID voter|non-voter", cobra.ExactArgs(2), "Give a node a vote, or remove it; a non-voter continues to replicate and verify")
-	force := c.Flags().Bool("force", false, "even if the node is unreachable or behind, or if no majority is reachable afterwards")
+	c := cli.Command(
+		"role ID voter|non-voter",
+		cobra.ExactArgs(2),
+		"Give a node a vote, or remove it; a non-voter continues to replicate and verify",
+	)
+	force := c.Flags().Bool(
+		"force",
+		false,
+		"even if the node is unreachable or behind, or if no majority is reachable afterwards",
+	)
 	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, args []string) error {
 		id := args[0]
 		change := roleChanges[args[1]]

@@ -33,7 +33,12 @@ keeps the original. The lost ids cannot be reused, so add new nodes. The cluster
 signs nothing until it has asked the other provinces what it had published.`
 	c.Flags().BoolVar(&inspect, "inspect", false, "only show the end of the node's log and the members of its cluster")
 	c.Flags().StringSliceVar(&how.Lost, "lost", nil, "ids of all other nodes; none of them may return")
-	c.Flags().BoolVar(&how.NoOtherProvince, "no-other-province", false, "declare that no other province has data of this one, and do not ask them")
+	c.Flags().BoolVar(
+		&how.NoOtherProvince,
+		"no-other-province",
+		false,
+		"declare that no other province has data of this one, and do not ask them",
+	)
 	cli.ExactlyOne(c, "inspect", "lost")
 	return cli.WithStoppedNode(c, func(cfg *config.Config, _ []string) (err error) {
 		log := cli.CommandLog(c, slog.LevelError)
@@ -50,8 +55,13 @@ signs nothing until it has asked the other provinces what it had published.`
 			return err
 		}
 		return cli.Emit(c, out, func(w i18n.Printer) {
-			w.Printf("%s continues alone from entry %d of term %d; %s\n", out.Node, out.LastIndex, out.LastTerm, afterRepair(how.NoOtherProvince))
-			w.Printf("start it with `hutong node run --config %s`, then add nodes under new ids; the original data directory is %s\n", c.Flag("config").Value, out.Kept)
+			w.Printf("%s continues alone from entry %d of term %d; %s\n",
+				out.Node, out.LastIndex, out.LastTerm, afterRepair(how.NoOtherProvince))
+			w.Printf(
+				"start it with `hutong node run --config %s`, then add nodes under new ids; the original data directory is %s\n",
+				c.Flag("config").Value,
+				out.Kept,
+			)
 		})
 	})
 }
@@ -65,7 +75,8 @@ func afterRepair(noOtherProvince bool) phrase.Text {
 }
 
 func printInspection(w i18n.Printer, f repair.Inspection) {
-	w.Printf("%s: last entry is %d of term %d, newest snapshot %d, in %s\n", f.Node, f.LastIndex, f.LastTerm, f.Snapshot, f.DataDir)
+	w.Printf("%s: last entry is %d of term %d, newest snapshot %d, in %s\n",
+		f.Node, f.LastIndex, f.LastTerm, f.Snapshot, f.DataDir)
 	var t cli.Table
 	t.Header("node", "vote", "address")
 	for _, m := range f.Members {
@@ -76,7 +87,11 @@ func printInspection(w i18n.Printer, f repair.Inspection) {
 
 func clusterResync() *cobra.Command {
 	var from string
-	c := cli.Command("resync [--from ID]", cobra.NoArgs, "Replace a stopped node's state with the majority's; the node keeps its vote")
+	c := cli.Command(
+		"resync [--from ID]",
+		cobra.NoArgs,
+		"Replace a stopped node's state with the majority's; the node keeps its vote",
+	)
 	c.Long = `Repairs a node that stopped with exit code 81 because its state diverged from the majority, or a cluster whose nodes
 disagree without a majority; see docs/operate/nodes.md. This node must be stopped and the others must be running. First install the
 version of hutong that they run. The command copies the state on which a majority of all voters agrees, or the state of the
@@ -89,10 +104,14 @@ node named by --from. The node keeps its Raft log, its vote and its id.`
 		}
 		return cli.Emit(c, done, func(w i18n.Printer) {
 			if done.From == "" {
-				w.Printf("%s agrees with the majority, nothing was replaced; start it with `hutong node run --config %s`\n", done.Node, c.Flag("config").Value)
+				w.Printf(
+					"%s agrees with the majority, nothing was replaced; start it with `hutong node run --config %s`\n",
+					done.Node, c.Flag("config").Value,
+				)
 				return
 			}
-			w.Printf("%s has the state of %s, at entry %d; start it with `hutong node run --config %s`\n", done.Node, done.From, done.Entry, c.Flag("config").Value)
+			w.Printf("%s has the state of %s, at entry %d; start it with `hutong node run --config %s`\n",
+				done.Node, done.From, done.Entry, c.Flag("config").Value)
 		})
 	})
 }

@@ -15,7 +15,12 @@ func clusterUpgrade() *cobra.Command {
 	c := cli.Command("upgrade", cobra.NoArgs, "Show the progress of an upgrade, or finalize it")
 	c.Long = `Shows the cluster version in force and the newest one that each node supports. A new release keeps the old rules and data
 formats, so you can go back, until you run this command with --finalize. Take a backup first. See docs/operate/nodes.md.`
-	c.Flags().BoolVar(&finalize, "finalize", false, "put the new cluster version in force; older releases cannot run afterwards")
+	c.Flags().BoolVar(
+		&finalize,
+		"finalize",
+		false,
+		"put the new cluster version in force; older releases cannot run afterwards",
+	)
 	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		if finalize {
 			cli.SayNode(c, c.Flag("node").Value.String())
@@ -38,7 +43,8 @@ func printVersions(w i18n.Printer, v api.Versions) {
 	if target, err := upgradeTarget(v); err != nil {
 		w.Printf("%s\n", err)
 	} else if target > v.InForce {
-		w.Printf("all nodes support cluster version %d; take a backup, then repeat this command with --finalize\n", target)
+		w.Printf("all nodes support cluster version %d; take a backup, then repeat this command with --finalize\n",
+			target)
 	}
 }
 

@@ -26,7 +26,11 @@ func (q *statusQuery) crls(n *client.Client) error {
 }
 
 func clusterFetchCRLs() *cobra.Command {
-	c := cli.Command("fetch-crls", cobra.NoArgs, "Fetch all CRLs now and wait for the results; fail if a CRL arrives from none of its addresses")
+	c := cli.Command(
+		"fetch-crls",
+		cobra.NoArgs,
+		"Fetch all CRLs now and wait for the results; fail if a CRL arrives from none of its addresses",
+	)
 	return cli.WithNode(cli.Changes(c), cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		state, err := n.FetchCRLs(c.Context(), token)
 		for pauses := delay.Backoff(50*time.Millisecond, 5*time.Second); err == nil && pendingCRLs(state) > 0; {

@@ -58,7 +58,8 @@ func printFindings(w i18n.Printer, r *doctor.Report) {
 		if f.At != nil {
 			w.Printf("  at: %s\n", strings.Join(f.At, ", "))
 		}
-		symptom := strings.ReplaceAll(w.Message(f.Symptom, r.Examined...), "\n", "\n    ") // an error, or the warning of a node
+		// an error, or the warning of a node
+		symptom := strings.ReplaceAll(w.Message(f.Symptom, r.Examined...), "\n", "\n    ")
 		// Lines are not wrapped, so that a command can be copied whole.
 		w.Printf("  symptom: %s\n  who acts: %s\n  remedy: %s\n", symptom, phrase.Message(f.Who), phrase.Word(f.Remedy))
 	}
@@ -76,7 +77,9 @@ func doctorTargets(c *cobra.Command, file string) (all []doctor.Options, _ error
 		if nodes, err = cli.Nodes(c); err != nil {
 			return nil, err
 		} else if len(nodes) == 0 {
-			return nil, errors.New("no node is installed here, and there is no profile; run this in the key directory, or pass --config or --node")
+			return nil, errors.New(
+				"no node is installed here, and there is no profile; run this in the key directory, or pass --config or --node",
+			)
 		} else if file != "" && len(nodes) > 1 {
 			return nil, errors.New("--config describes one node; pass one --node with it")
 		}
@@ -89,7 +92,13 @@ func doctorTargets(c *cobra.Command, file string) (all []doctor.Options, _ error
 		}
 	}
 	for _, address := range nodes {
-		o := doctor.Options{Config: file, Node: address, PassphraseFile: cli.PassphraseFile(c), Client: nodeclient.Config(), Now: cli.Now()}
+		o := doctor.Options{
+			Config:         file,
+			Node:           address,
+			PassphraseFile: cli.PassphraseFile(c),
+			Client:         nodeclient.Config(),
+			Now:            cli.Now(),
+		}
 		if address != "" {
 			o.Client = nodeclient.ConfigFor(address)
 		}

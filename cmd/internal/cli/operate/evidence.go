@@ -33,8 +33,12 @@ func (q *statusQuery) evidence(n *client.Client) error {
 	if err := keydir.Write(q.out, raw); err != nil {
 		return err
 	}
-	return cli.Emitf(q.c, evidenceOutput{File: q.out, Proofs: len(f.Proofs)},
-		"wrote %d proofs to %s; `hutong verify evidence` needs only a national list to check them\n", len(f.Proofs), q.out)
+	return cli.Emitf(
+		q.c,
+		evidenceOutput{File: q.out, Proofs: len(f.Proofs)},
+		"wrote %d proofs to %s; `hutong verify evidence` needs only a national list to check them\n",
+		len(f.Proofs), q.out,
+	)
 }
 
 type evidenceOutput struct {
@@ -81,7 +85,12 @@ func EvidenceCommand() *cobra.Command {
 	c := cli.Command("evidence FILE --national-list LIST.json", cobra.ExactArgs(1),
 		"Verify proofs of contradiction offline with the keys in a national list")
 	c.Flags().StringVar(&list, "national-list", "", "a national list that names the signing keys")
-	c.Flags().StringVar(&pin, "pin", "", "digest that this list must have (default: the digest is printed, for you to compare)")
+	c.Flags().StringVar(
+		&pin,
+		"pin",
+		"",
+		"digest that this list must have (default: the digest is printed, for you to compare)",
+	)
 	cli.Require(c, "national-list")
 	return cli.Does(c, func(args []string) error {
 		f, err := keydir.Parse(args[0], proof.Read)

@@ -8,5 +8,12 @@ import (
 
 // NodeCommand returns `hutong node`.
 func NodeCommand() *cobra.Command {
-	return cli.Group("node", "Install and run a node or a mirror on this machine", nodeInstall(), nodeRun(), nodeCompact(), nodeEncrypt())
+	return cli.Group(
+		"node",
+		"Install and run a node or a mirror on this machine",
+		nodeInstall(),
+		nodeRun(),
+		nodeCompact(),
+		nodeEncrypt(),
+	)
 }

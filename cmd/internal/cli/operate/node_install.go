@@ -46,8 +46,20 @@ Run it as root, on one machine at a time. In /etc/hutong it also encrypts the pa
 With another --dir it only writes the files, for a trial or a container.`
 	f := c.Flags()
 	f.StringVar(&t.Dir, "dir", config.InstallDir, "the node's directory")
-	f.StringVar(&t.DataHome, "data-dir", "", "directory or disk for the data and the audit log; it is remembered (default: /var/lib/hutong, or --dir)")
-	cli.ParsedFlag(c, &t.Owner, parseOwner, "owner", "", "with --dir: UID:GID of the user who runs the node, as in a container")
+	f.StringVar(
+		&t.DataHome,
+		"data-dir",
+		"",
+		"directory or disk for the data and the audit log; it is remembered (default: /var/lib/hutong, or --dir)",
+	)
+	cli.ParsedFlag(
+		c,
+		&t.Owner,
+		parseOwner,
+		"owner",
+		"",
+		"with --dir: UID:GID of the user who runs the node, as in a container",
+	)
 	f.BoolVar(&t.NewKey, "new-key", false, "accept a bundle of a new config key, after the province has rotated it")
 	f.BoolVar(&t.Replace, "replace", false, "replace another node or mirror, whose data you have moved away")
 	noStart := f.Bool("no-start", false, "do not enable or restart the service, as before a restore")
@@ -141,7 +153,10 @@ func checkBundle(c *cobra.Command, b *bundle.Bundle, cfg *config.Config, update 
 		if b.Mirror {
 			name = " " + b.Name
 		}
-		return fmt.Errorf("the passphrase does not open the bundle, and nothing was changed; `hutong province pack --show-passphrase%s` prints the right one", name)
+		return fmt.Errorf(
+			"the passphrase does not open the bundle, and nothing was changed; `hutong province pack --show-passphrase%s` prints the right one",
+			name,
+		)
 	} else if err != nil {
 		return fmt.Errorf("checking the bundle, which was not installed: %w", err)
 	}
@@ -154,8 +169,12 @@ func (o *installOutput) print(w i18n.Printer, system, complete bool) {
 		w.Printf("removed %s, which the bundle does not have\n", name)
 	}
 	if o.Edited != nil {
-		w.Printf("WARNING: replaced what was edited on this machine: %s. Copies are in %s.\n", strings.Join(o.Edited, ", "), o.KeptIn)
-		w.Printf("Such changes belong into settings.yaml or nodes/%s in the key directory; then run `hutong province pack`.\n", o.Name)
+		w.Printf("WARNING: replaced what was edited on this machine: %s. Copies are in %s.\n",
+			strings.Join(o.Edited, ", "), o.KeptIn)
+		w.Printf(
+			"Such changes belong into settings.yaml or nodes/%s in the key directory; then run `hutong province pack`.\n",
+			o.Name,
+		)
 	}
 	if o.Encrypted {
 		w.Printf("encrypted the passphrase with a key of this machine\n")
@@ -166,7 +185,9 @@ func (o *installOutput) print(w i18n.Printer, system, complete bool) {
 	switch {
 	case !complete:
 	case o.Started:
-		w.Printf("hutong.service is enabled and runs; before the next machine, wait until `hutong doctor` finds no problem\n")
+		w.Printf(
+			"hutong.service is enabled and runs; before the next machine, wait until `hutong doctor` finds no problem\n",
+		)
 	case system:
 		w.Printf("the service was not started; run `systemctl enable hutong && systemctl restart hutong`\n")
 	case o.Pin != "":

@@ -46,10 +46,19 @@ With --upstream it runs a mirror that has no bundle: a verifier that fetches the
 verdicts as a node. When it is cut off, it answers from its own data and says how old that is. HTTPS, TLCP, limits, an audit log
 and encryption need a configuration, which replaces the other flags.`
 	file := cli.ConfigFlag(c)
-	dir := c.Flags().String("dir", "", "the node's directory, in place of --config; with --upstream, the mirror's folder (default: hutong-mirror)")
+	dir := c.Flags().String(
+		"dir",
+		"",
+		"the node's directory, in place of --config; with --upstream, the mirror's folder (default: hutong-mirror)",
+	)
 	flags := mirrorFlags(c)
 	c.Flags().BoolVar(&check, "check", false, "check the configuration and the files that it names, then exit")
-	c.Flags().BoolVar(&once, "once", false, "bring a mirror's folder up to date, then exit; fail if anything is missing")
+	c.Flags().BoolVar(
+		&once,
+		"once",
+		false,
+		"bring a mirror's folder up to date, then exit; fail if anything is missing",
+	)
 	c.MarkFlagsMutuallyExclusive("check", "once")
 	c.MarkFlagsMutuallyExclusive("config", "dir")
 	return cli.Does(c, func([]string) error {
@@ -75,7 +84,10 @@ and encryption need a configuration, which replaces the other flags.`
 		}
 		switch {
 		case once:
-			return mirrorOnce(c, mirror.Config{Settings: cfg, Logger: cli.CommandLog(c, max(level.Level(), slog.LevelWarn))})
+			return mirrorOnce(c, mirror.Config{
+				Settings: cfg,
+				Logger:   cli.CommandLog(c, max(level.Level(), slog.LevelWarn)),
+			})
 		case check && cfg.Mirror != nil:
 			return checkMirror(c, cfg)
 		case check:
@@ -127,8 +139,12 @@ func serve(c *cobra.Command, cfg *config.Config, hangup <-chan os.Signal, level 
 // withLostFile adds the remedy if err is about a missing file of the node's bundle. Its name is fixed, so there is no path to correct.
 func withLostFile(cfg *config.Config, err error) error {
 	lost, ok := errors.AsType[*fs.PathError](err)
-	if ok && errors.Is(lost, fs.ErrNotExist) && filepath.Dir(lost.Path) == cfg.Dir && config.IsFile(filepath.Base(lost.Path)) {
-		return fmt.Errorf("%w; run `hutong node install BUNDLE` again, or add a mirror to verify without a node's keys", err)
+	if ok &&
+		errors.Is(lost, fs.ErrNotExist) &&
+		filepath.Dir(lost.Path) == cfg.Dir &&
+		config.IsFile(filepath.Base(lost.Path)) {
+		return fmt.Errorf("%w; run `hutong node install BUNDLE` again, or add a mirror to verify without a node's keys",
+			err)
 	}
 	return err
 }
@@ -146,16 +162,26 @@ func checkNode(c *cobra.Command, cfg *config.Config) error {
 			w.Printf("warning: %s\n", phrase.Message(warning))
 		}
 		if cfg.Source.Signed != nil && cfg.Source.Pin == "" {
-			w.Printf("the signing key was not compared with %s, which the node needs to start\n", signedfile.PinVariable)
+			w.Printf("the signing key was not compared with %s, which the node needs to start\n",
+				signedfile.PinVariable)
 		}
 		if !opened {
-			w.Printf("the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n", keyfile.PassphraseVariable)
+			w.Printf(
+				"the content of the key files was not checked, because neither keys.passphraseFile nor %s gives a passphrase\n",
+				keyfile.PassphraseVariable,
+			)
 		}
 	})
 }
 
 // reload rereads the configuration on each signal until ctx is done. It logs and ignores an invalid configuration.
-func reload(ctx context.Context, file string, hangup <-chan os.Signal, level *slog.LevelVar, log *slog.Logger) <-chan *config.Config {
+func reload(
+	ctx context.Context,
+	file string,
+	hangup <-chan os.Signal,
+	level *slog.LevelVar,
+	log *slog.Logger,
+) <-chan *config.Config {
 	changes := make(chan *config.Config)
 	go func() {
 		for {

@@ -43,7 +43,8 @@ func systemService(ctx context.Context) *service {
 			command := exec.CommandContext(ctx, line[0], line[1:]...)
 			command.Stdin = bytes.NewReader(input)
 			if out, err := command.CombinedOutput(); err != nil {
-				return fmt.Errorf("running `%s`: %s", strings.Join(line, " "), cmp.Or(strings.TrimSpace(string(out)), err.Error()))
+				return fmt.Errorf("running `%s`: %s",
+					strings.Join(line, " "), cmp.Or(strings.TrimSpace(string(out)), err.Error()))
 			}
 			return nil
 		},
@@ -59,11 +60,15 @@ var (
 // prepare checks that the service can be set up, before anything changes, and completes t.
 func (s *service) prepare(t *bundle.Target) error {
 	if os.Geteuid() != 0 {
-		return errors.New("only root can install into /etc/hutong; put sudo before the command, or name another directory with --dir")
+		return errors.New(
+			"only root can install into /etc/hutong; put sudo before the command, or name another directory with --dir",
+		)
 	}
 	u, err := user.Lookup(serviceUser)
 	if err != nil || !keydir.Exists(passphraseTool) {
-		return errors.New("the package hutong, with its user and its service, is not installed; install its deb or rpm file, or name another directory with --dir")
+		return errors.New(
+			"the package hutong, with its user and its service, is not installed; install its deb or rpm file, or name another directory with --dir",
+		)
 	}
 	if t.Owner != nil {
 		return errors.New("/etc/hutong belongs to the user hutong; leave out --owner")
@@ -84,7 +89,10 @@ func (s *service) prepare(t *bundle.Target) error {
 func fitsUnit(values ...string) error {
 	for _, value := range values {
 		if outsideUnit.MatchString(value) {
-			return fmt.Errorf("the service cannot use %q; choose a --data-dir, dataDir or key server outside home and temporary directories, without spaces or quotes", value)
+			return fmt.Errorf(
+				"the service cannot use %q; choose a --data-dir, dataDir or key server outside home and temporary directories, without spaces or quotes",
+				value,
+			)
 		}
 	}
 	return nil
@@ -141,9 +149,11 @@ func dropInText(out *installOutput, keys config.Keys) string {
 	if keys.Server != "" && keys.Passphrase == nil {
 		lines = append(lines, "Environment="+keyfile.KeyServerVariable+"="+keys.Server)
 	}
-	if out.Mirror { // it sizes its caches by the limit, and after a full disk a restart answers from the data that is there
+	// it sizes its caches by the limit, and after a full disk a restart answers from the data that is there
+	if out.Mirror {
 		lines = append(lines, "MemoryMax=512M", "RestartPreventExitStatus=",
 			"RestartPreventExitStatus="+fmt.Sprint(consensus.ExitStorage, consensus.ExitState, consensus.ExitNewer))
 	}
-	return "# `hutong node install` rewrites this file. Put your own settings into `systemctl edit hutong`.\n" + unit + strings.Join(lines, "\n") + "\n"
+	return "# `hutong node install` rewrites this file. Put your own settings into `systemctl edit hutong`.\n" +
+		unit + strings.Join(lines, "\n") + "\n"
 }

@@ -29,12 +29,30 @@ func TestServiceSetUp(t *testing.T) {
 		ran            []string
 		dropIn         string
 	}{
-		"node": {installOutput{Installed: usual}, secret, true, true,
-			[]string{encrypt, open, reload, "systemctl enable hutong.service <", "systemctl restart hutong.service <"}, "[Service]\n"},
-		"mirror, not started": {installOutput{Installed: usual, Mirror: true}, secret, true, false,
-			[]string{encrypt, open, reload}, "[Service]\nMemoryMax=512M\nRestartPreventExitStatus=\nRestartPreventExitStatus=74 77 83\n"},
-		"key server, pin and disk": {installOutput{Installed: bundle.Installed{DataDir: "/disk/data", Pin: "K:1:node/a"}}, config.Keys{Server: "/s"}, false, true, nil,
-			"[Unit]\nRequiresMountsFor=/disk\n[Service]\nReadWritePaths=/disk\nEnvironment=HUTONG_CONFIG_PIN=K:1:node/a\nEnvironment=HUTONG_KEY_SERVER=/s\n"},
+		"node": {
+			installOutput{Installed: usual},
+			secret,
+			true,
+			true,
+			[]string{encrypt, open, reload, "systemctl enable hutong.service <", "systemctl restart hutong.service <"},
+			"[Service]\n",
+		},
+		"mirror, not started": {
+			installOutput{Installed: usual, Mirror: true},
+			secret,
+			true,
+			false,
+			[]string{encrypt, open, reload},
+			"[Service]\nMemoryMax=512M\nRestartPreventExitStatus=\nRestartPreventExitStatus=74 77 83\n",
+		},
+		"key server, pin and disk": {
+			installOutput{Installed: bundle.Installed{DataDir: "/disk/data", Pin: "K:1:node/a"}},
+			config.Keys{Server: "/s"},
+			false,
+			true,
+			nil,
+			"[Unit]\nRequiresMountsFor=/disk\n[Service]\nReadWritePaths=/disk\nEnvironment=HUTONG_CONFIG_PIN=K:1:node/a\nEnvironment=HUTONG_KEY_SERVER=/s\n",
+		},
 	} {
 		var ran []string
 		s := &service{

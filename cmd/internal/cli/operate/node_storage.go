@@ -17,7 +17,11 @@ import (
 )
 
 func nodeEncrypt() *cobra.Command {
-	c := cli.Command("encrypt [--verify]", cobra.NoArgs, "Rewrite a stopped node's data under its newest storage key, or verify it")
+	c := cli.Command(
+		"encrypt [--verify]",
+		cobra.NoArgs,
+		"Rewrite a stopped node's data under its newest storage key, or verify it",
+	)
 	c.Long = `Rewrites the data of a cleanly stopped node under its newest storage key. If it is interrupted, repeat it. After --from-plain, also
 delete the old copies that it lists and all unencrypted backups; deleted plaintext remains on the disk until it is overwritten.
 
@@ -92,9 +96,20 @@ either the old or the new log intact.
 		if err != nil {
 			return err
 		}
-		out := compactLogOutput{cfg.DataDir, s.Before, s.After, s.Content.First, s.Content.Last, s.Content.Digest.String()}
-		return cli.Emitf(c, out,
-			"raft/log.db in %s: %d bytes before, %d after; entries %d to %d, checked one by one\n", out.DataDir, out.Before, out.After, out.First, out.Last)
+		out := compactLogOutput{
+			cfg.DataDir,
+			s.Before,
+			s.After,
+			s.Content.First,
+			s.Content.Last,
+			s.Content.Digest.String(),
+		}
+		return cli.Emitf(
+			c,
+			out,
+			"raft/log.db in %s: %d bytes before, %d after; entries %d to %d, checked one by one\n",
+			out.DataDir, out.Before, out.After, out.First, out.Last,
+		)
 	})
 }
 

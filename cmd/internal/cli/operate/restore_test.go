@@ -43,7 +43,13 @@ func TestRestoreWarnsOfOldAccess(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out strings.Builder
-		code := clitest.Run(BackupCommand(), []string{"backup", "restore", "--config", configFile, file}, os.Stdin, &out, &out)
+		code := clitest.Run(
+			BackupCommand(),
+			[]string{"backup", "restore", "--config", configFile, file},
+			os.Stdin,
+			&out,
+			&out,
+		)
 		want := lost != cfg.DataDir
 		if code != cli.ExitDone || strings.Contains(out.String(), "removed later work again") != want {
 			t.Errorf("without %s: exit code %d with %q, want 0 and a warning: %t", lost, code, out.String(), want)

@@ -63,7 +63,11 @@ func printNode(w i18n.Printer, n nodeStatus) {
 	}
 	if own := s.Suspended(); own != nil {
 		cli.Hanging(w, 2, "NOT ADMITTED: %s", own.Suspension())
-		cli.Hanging(w, 2, "None of its credentials is valid. It receives no data of other provinces, so their credentials become indeterminate here.")
+		cli.Hanging(
+			w,
+			2,
+			"None of its credentials is valid. It receives no data of other provinces, so their credentials become indeterminate here.",
+		)
 	}
 	if s.Excluded != "" {
 		cli.Hanging(w, 2, "EXCLUDED by other nodes of its cluster: %s", phrase.Message(s.Excluded))
@@ -84,7 +88,8 @@ func printNode(w i18n.Printer, n nodeStatus) {
 		cli.Hanging(w, 2, "LOSS: %s; see `hutong status loss`", phrase.Message(s.Loss.String()))
 	}
 	if s.Split != "" {
-		cli.Hanging(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: %s", phrase.Message(s.Split))
+		cli.Hanging(w, 2, "SPLIT, it accepts no writes, signs nothing and verifies nothing: %s",
+			phrase.Message(s.Split))
 	}
 	for _, d := range s.Deadlines {
 		if d.Due {
@@ -95,12 +100,21 @@ func printNode(w i18n.Printer, n nodeStatus) {
 		w.Printf("  no national list yet\n")
 		return
 	}
-	w.Printf("  national list %d, %s, next update %s\n", s.National.Sequence, phrase.Word(s.National.Freshness), s.National.NextUpdate)
+	w.Printf("  national list %d, %s, next update %s\n",
+		s.National.Sequence, phrase.Word(s.National.Freshness), s.National.NextUpdate)
 	var t cli.Table
 	t.Header("  province", "state", "head", "age", "list", "anch", "log", "from")
 	for _, p := range s.Provinces {
-		t.Row("  "+string(p.Province)+" "+cli.Truncate(p.NameZH, 12), phrase.Word(stateOf(&p)), p.Sequence, ageText(p.Sequence, p.AgeSeconds),
-			p.List, p.Anchors, p.Log.Size, sourceOf(p.Local, p.Source))
+		t.Row(
+			"  "+string(p.Province)+" "+cli.Truncate(p.NameZH, 12),
+			phrase.Word(stateOf(&p)),
+			p.Sequence,
+			ageText(p.Sequence, p.AgeSeconds),
+			p.List,
+			p.Anchors,
+			p.Log.Size,
+			sourceOf(p.Local, p.Source),
+		)
 	}
 	t.Print(w)
 	printMirrors(w, s.Mirrors)
@@ -115,10 +129,17 @@ func printNode(w i18n.Printer, n nodeStatus) {
 			cli.Hanging(w, 2, "%s contradicts itself: %s", p.Province, phrase.Message(p.Evidence))
 		}
 		if c := p.CatchUp; c != nil {
-			cli.Hanging(w, 2, "%s: catching up, %d of %d leaves, %d per second from %d peers", p.Province, c.Have, c.Of, c.LeavesPerSecond, len(c.Sources))
+			cli.Hanging(w, 2, "%s: catching up, %d of %d leaves, %d per second from %d peers",
+				p.Province, c.Have, c.Of, c.LeavesPerSecond, len(c.Sources))
 		}
 		if p.Diverged {
-			cli.Hanging(w, 2, "%s: its log differs from the one in the national list for epoch %d; the coordinator must start an epoch from a log that the province has", p.Province, p.Epoch)
+			cli.Hanging(
+				w,
+				2,
+				"%s: its log differs from the one in the national list for epoch %d; the coordinator must start an epoch from a log that the province has",
+				p.Province,
+				p.Epoch,
+			)
 		}
 		if p.Shrunk != "" {
 			cli.Hanging(w, 2, "%s: its trust list dropped earlier content: %s", p.Province, phrase.Message(p.Shrunk))
@@ -137,7 +158,8 @@ func printMirrors(w i18n.Printer, all []api.AdmittedMirror) {
 			w.Printf("  mirror %s is current, lag %d s\n", m.Name, m.LagSeconds)
 		}
 		if m.Release != "" {
-			cli.Hanging(w, 2, "mirror %s runs release %s and reads format version %d", m.Name, m.Release, m.FormatVersion)
+			cli.Hanging(w, 2, "mirror %s runs release %s and reads format version %d",
+				m.Name, m.Release, m.FormatVersion)
 		}
 	}
 }
@@ -163,7 +185,12 @@ func sourceOf(local bool, source string) phrase.Text {
 
 // pollNodes calls ask for each node. It repeats the call every 100 ms until ask reports done or wait has elapsed for all nodes together.
 // It returns each node's last result and the first of their errors.
-func pollNodes[T any](ctx context.Context, nodes []string, wait time.Duration, ask func(context.Context, string) (T, bool, error)) (all []T, failed error) {
+func pollNodes[T any](
+	ctx context.Context,
+	nodes []string,
+	wait time.Duration,
+	ask func(context.Context, string) (T, bool, error),
+) (all []T, failed error) {
 	ctx, cancel := context.WithTimeout(ctx, wait+30*time.Second)
 	defer cancel()
 	deadline := time.Now().Add(wait)

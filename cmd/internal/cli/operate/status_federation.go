@@ -25,7 +25,8 @@ func (q *statusQuery) federation(n *client.Client) error {
 	state, err := n.Federation(q.c.Context(), token)
 	p, ok := errors.AsType[*client.ProblemError](err)
 	if ok && token != "" && (p.Code == "forbidden" || p.Code == "unknown-certificate") {
-		state, err = n.Federation(q.c.Context(), "") // an authority's profile, or a certificate that only serves to connect
+		// an authority's profile, or a certificate that only serves to connect
+		state, err = n.Federation(q.c.Context(), "")
 	}
 	if err != nil {
 		return err
@@ -38,7 +39,8 @@ func printFederation(w i18n.Printer, s *api.FederationState) {
 		w.Printf("no national list yet\n")
 		return
 	}
-	list := phrase.New("national list %d, %s, next update %s", s.National.Sequence, phrase.Word(s.National.Freshness), s.National.NextUpdate)
+	list := phrase.New("national list %d, %s, next update %s",
+		s.National.Sequence, phrase.Word(s.National.Freshness), s.National.NextUpdate)
 	if s.Contested {
 		list = phrase.Join(list, phrase.New("CONTESTED until the keys that signed the fork are dropped"))
 	}
@@ -49,8 +51,15 @@ func printFederation(w i18n.Printer, s *api.FederationState) {
 	var t cli.Table
 	t.Header("province", "standing", "head", "age", "lag", "leaves", "from")
 	for _, p := range s.Provinces {
-		t.Row(string(p.Province)+" "+cli.Truncate(p.NameZH, 12), phrase.Word(p.Standing), headOf(p.Epoch, p.Sequence), ageText(p.Sequence, p.AgeSeconds),
-			lagOf(&p), fmt.Sprint(p.Log.Size), sourceOf(p.Local, p.Source))
+		t.Row(
+			string(p.Province)+" "+cli.Truncate(p.NameZH, 12),
+			phrase.Word(p.Standing),
+			headOf(p.Epoch, p.Sequence),
+			ageText(p.Sequence, p.AgeSeconds),
+			lagOf(&p),
+			fmt.Sprint(p.Log.Size),
+			sourceOf(p.Local, p.Source),
+		)
 	}
 	t.Print(w)
 	newest := uint64(s.Reads)
@@ -82,16 +91,32 @@ func lagOf(p *api.FederationProvince) phrase.Text {
 // remarks returns the problems of a province that need an operator's attention.
 func remarks(p *api.FederationProvince, newest uint64) (lines []phrase.Text) {
 	if p.FormatVersion > 0 && p.FormatVersion < newest {
-		lines = append(lines, phrase.New("not all of its nodes and mirrors read format version %d, only up to %d; upgrade them before the national list requires it", newest, p.FormatVersion))
+		lines = append(
+			lines,
+			phrase.New(
+				"not all of its nodes and mirrors read format version %d, only up to %d; upgrade them before the national list requires it",
+				newest,
+				p.FormatVersion,
+			),
+		)
 	}
 	if p.Holds == registry.ListOlder && p.Status == string(national.Admitted) {
 		lines = append(lines, phrase.New("it still has national list %d", p.NationalList))
 	}
 	if p.Equivocation != "" {
-		lines = append(lines, phrase.New("contradicts itself: %s; `hutong status evidence` exports the proof", phrase.Message(p.Equivocation)))
+		lines = append(
+			lines,
+			phrase.New("contradicts itself: %s; `hutong status evidence` exports the proof",
+				phrase.Message(p.Equivocation)),
+		)
 	}
 	if p.Diverged {
-		lines = append(lines, phrase.New("its log differs from the one in the national list; the coordinator must start an epoch from a log that the province has"))
+		lines = append(
+			lines,
+			phrase.New(
+				"its log differs from the one in the national list; the coordinator must start an epoch from a log that the province has",
+			),
+		)
 	}
 	if p.Shrunk != "" {
 		lines = append(lines, phrase.New("its trust list dropped earlier content: %s", phrase.Message(p.Shrunk)))

@@ -35,7 +35,8 @@ func (q *statusQuery) loss(n *client.Client) error {
 		return err
 	}
 	if state.Province != p.Code {
-		return trust.Refuse(trust.ForeignProvince, "the node belongs to %s, the key directory to %s", state.Province, p.Code)
+		return trust.Refuse(trust.ForeignProvince, "the node belongs to %s, the key directory to %s",
+			state.Province, p.Code)
 	}
 	out := lossOutput{LostList: lostList(p, &state)}
 	if state.National != nil {
@@ -45,7 +46,8 @@ func (q *statusQuery) loss(n *client.Client) error {
 		return err
 	}
 	if q.acknowledge && out.LostList > 0 {
-		return trust.Refuse(trust.Incomplete, "the cluster lacks trust list %d; first run `hutong province publish`", out.LostList)
+		return trust.Refuse(trust.Incomplete, "the cluster lacks trust list %d; first run `hutong province publish`",
+			out.LostList)
 	}
 	if q.acknowledge {
 		cli.SayNode(q.c, q.c.Flag("node").Value.String())
@@ -76,7 +78,9 @@ func (o lossOutput) print(w i18n.Printer) {
 	t.Row(phrase.New("trust list"), o.From.TrustList, o.To.TrustList)
 	for _, b := range o.To.Batches {
 		var before uint64
-		at := slices.IndexFunc(o.From.Batches, func(old registry.LastBatch) bool { return old.Authority == b.Authority })
+		at := slices.IndexFunc(o.From.Batches, func(old registry.LastBatch) bool {
+			return old.Authority == b.Authority
+		})
 		if at >= 0 {
 			before = o.From.Batches[at].Number
 		}
@@ -88,17 +92,42 @@ func (o lossOutput) print(w i18n.Printer) {
 	}
 	t.Print(w)
 	w.Printf("\n")
-	cli.Hanging(w, 0, "MAY BE LOST: status changes and trust lists since %s. Each authority runs `hutong issuer resend`, or submits its changes again.", o.UnpublishedSince)
-	cli.Hanging(w, 0, "MAY BE LOST: a national list after number %d, if it was completed at this cluster. Ask the coordinator; its last signer repeats `hutong national sign`.", o.NationalList)
-	cli.Hanging(w, 0, "LOST: objections, their decisions and proposals since %s. Open proposals have expired, and earlier codes and links are refused.", o.Since)
+	cli.Hanging(
+		w,
+		0,
+		"MAY BE LOST: status changes and trust lists since %s. Each authority runs `hutong issuer resend`, or submits its changes again.",
+		o.UnpublishedSince,
+	)
+	cli.Hanging(
+		w,
+		0,
+		"MAY BE LOST: a national list after number %d, if it was completed at this cluster. Ask the coordinator; its last signer repeats `hutong national sign`.",
+		o.NationalList,
+	)
+	cli.Hanging(
+		w,
+		0,
+		"LOST: objections, their decisions and proposals since %s. Open proposals have expired, and earlier codes and links are refused.",
+		o.Since,
+	)
 	for _, code := range o.Without {
 		cli.Hanging(w, 0, "%s was given up, and may have changes that are missing here.", code)
 	}
 	for _, name := range o.Mirrors {
-		cli.Hanging(w, 0, "The mirror %s may have changes that are missing here. If it says that this province contradicts itself, stop it, delete the directory `registry` in its folder, and start it.", name)
+		cli.Hanging(
+			w,
+			0,
+			"The mirror %s may have changes that are missing here. If it says that this province contradicts itself, stop it, delete the directory `registry` in its folder, and start it.",
+			name,
+		)
 	}
 	if o.LostList > 0 {
-		cli.Hanging(w, 0, "LOST: trust list %d of the key directory. Run `hutong province publish` now: it may close a stolen key.", o.LostList)
+		cli.Hanging(
+			w,
+			0,
+			"LOST: trust list %d of the key directory. Run `hutong province publish` now: it may close a stolen key.",
+			o.LostList,
+		)
 	} else {
 		w.Printf("The cluster has the newest published trust list of the key directory.\n")
 	}

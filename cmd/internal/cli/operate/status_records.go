@@ -44,7 +44,8 @@ func (q *statusQuery) records(n *client.Client) error {
 }
 
 func printRecords(w i18n.Printer, s api.RecordsState) {
-	w.Printf("records of use on this node: %d of %d MiB, kept for %d days, those of queries for %d\n", s.Bytes>>20, s.MaxBytes>>20, s.KeepDays, s.KeepQueriesDays)
+	w.Printf("records of use on this node: %d of %d MiB, kept for %d days, those of queries for %d\n",
+		s.Bytes>>20, s.MaxBytes>>20, s.KeepDays, s.KeepQueriesDays)
 	if s.CapacityDays > 0 {
 		w.Printf("at the present rate there is room for %d days of records of use\n", s.CapacityDays)
 	}

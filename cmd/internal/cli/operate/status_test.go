@@ -36,15 +36,26 @@ func TestStatusFitsTheScreen(t *testing.T) {
 					Log:        api.LogState{Size: 999_999},
 					Source:     strings.Repeat("x", 52),
 					LastError:  strings.Repeat("错误", 60),
-					Refused:    []api.RefusedAnchor{{ID: strings.Repeat("a", 64), Code: string(trust.OverClaim), Detail: strings.Repeat("why ", 40)}},
-					Evidence:   strings.Repeat("two heads ", 20),
+					Refused: []api.RefusedAnchor{{
+						ID:     strings.Repeat("a", 64),
+						Code:   string(trust.OverClaim),
+						Detail: strings.Repeat("why ", 40),
+					}},
+					Evidence: strings.Repeat("two heads ", 20),
 				},
 				{Province: "820000", NameZH: strings.Repeat("奥", 100), Status: "withdrawn"},
 			},
 		},
 	})
 	clitest.CheckWidth(t, b.String())
-	for _, want := range []string{"led by 150000-2", "99h59m", "withdrawn", "rejected: over-claim", "contradicts itself", "last error"} {
+	for _, want := range []string{
+		"led by 150000-2",
+		"99h59m",
+		"withdrawn",
+		"rejected: over-claim",
+		"contradicts itself",
+		"last error",
+	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, b.String())
 		}

@@ -45,7 +45,11 @@ var topics = []topic{
 
 // StatusCommand returns `hutong status`.
 func StatusCommand() *cobra.Command {
-	c := cli.Command("status [TOPIC]", cobra.MaximumNArgs(1), "Show each node's view of the provinces and how fresh it is, or one topic")
+	c := cli.Command(
+		"status [TOPIC]",
+		cobra.MaximumNArgs(1),
+		"Show each node's view of the provinces and how fresh it is, or one topic",
+	)
 	c.Long = `Without a topic, it shows each node's view of the provinces and how fresh it is. The topics are:
 
 members: the nodes of the cluster, their progress, and their health as the leader sees it.
@@ -66,9 +70,19 @@ evidence: the proofs that a province, or the coordinator, contradicted itself.`
 	f := c.Flags()
 	nodes := cli.NodeFlag(c)
 	q.tokenFile = cli.TokenFlag(c, cli.OperatorToken)
-	f.DurationVar(&q.wait, "wait", 0, "maximum time to wait until each node knows its leader or, with --ready, is ready; for records, until PostgreSQL has them")
+	f.DurationVar(
+		&q.wait,
+		"wait",
+		0,
+		"maximum time to wait until each node knows its leader or, with --ready, is ready; for records, until PostgreSQL has them",
+	)
 	f.BoolVar(&q.ready, "ready", false, "show only the readiness checks; exit with 3 unless all nodes are ready")
-	f.BoolVar(&q.acknowledge, "acknowledge", false, "for loss: record that you have read the report, and have told the authorities")
+	f.BoolVar(
+		&q.acknowledge,
+		"acknowledge",
+		false,
+		"for loss: record that you have read the report, and have told the authorities",
+	)
 	q.dir = cli.DirFlag(c, cli.ProvinceDir.Usage)
 	f.StringVar(&q.out, "out", "", "for evidence: file to write (default: standard output)")
 	return cli.Does(c, func(args []string) error {
@@ -80,7 +94,8 @@ evidence: the proofs that a province, or the coordinator, contradicted itself.`
 		}
 		at := slices.Index(c.ValidArgs, args[0])
 		if at < 0 {
-			return fmt.Errorf("hutong status has no topic %.40q; there are %s", args[0], strings.Join(c.ValidArgs, ", "))
+			return fmt.Errorf("hutong status has no topic %.40q; there are %s",
+				args[0], strings.Join(c.ValidArgs, ", "))
 		}
 		if err := q.onlyFlags(topics[at].flags...); err != nil {
 			return err

@@ -27,11 +27,36 @@ func principalFlags(c *cobra.Command) func() (access.Principal, error) {
 	var who access.Principal
 	var operator, holders, requester bool
 	c.Flags().StringVar(&who.Authority, "authority", "", "unified social credit code of the authority")
-	c.Flags().BoolVar(&operator, "operator", false, "for a cluster operator, who may take snapshots but not push status changes")
-	c.Flags().StringVar(&who.Person, "person", "", "the name of the same person's other token, certificate or account; that person cannot approve this entry's proposals")
-	c.Flags().BoolVar(&holders, "holders", false, "for the holders' platform, which looks up the uses of credentials and issues holders' codes")
-	c.Flags().BoolVar(&requester, "requester", false, "with --authority: for an office that only sends queries and issues nothing")
-	c.Flags().BoolVar(&who.Machine, "machine", false, "for a program, which cannot use the console or approve; api.machineTokensOnly accepts only such tokens")
+	c.Flags().BoolVar(
+		&operator,
+		"operator",
+		false,
+		"for a cluster operator, who may take snapshots but not push status changes",
+	)
+	c.Flags().StringVar(
+		&who.Person,
+		"person",
+		"",
+		"the name of the same person's other token, certificate or account; that person cannot approve this entry's proposals",
+	)
+	c.Flags().BoolVar(
+		&holders,
+		"holders",
+		false,
+		"for the holders' platform, which looks up the uses of credentials and issues holders' codes",
+	)
+	c.Flags().BoolVar(
+		&requester,
+		"requester",
+		false,
+		"with --authority: for an office that only sends queries and issues nothing",
+	)
+	c.Flags().BoolVar(
+		&who.Machine,
+		"machine",
+		false,
+		"for a program, which cannot use the console or approve; api.machineTokensOnly accepts only such tokens",
+	)
 	c.MarkFlagsMutuallyExclusive("requester", "operator", "holders")
 	cli.ExactlyOne(c, "authority", "operator", "holders")
 	return func() (access.Principal, error) {
@@ -60,10 +85,17 @@ type accessAddOutput struct {
 }
 
 func provinceAccessAdd() *cobra.Command {
-	c := cli.Command("add NAME (--authority USCC [--requester] | --operator | --holders) [--certificate FILE]", cobra.ExactArgs(1),
-		"Give a person or a program access in the draft, and write their profile")
+	c := cli.Command(
+		"add NAME (--authority USCC [--requester] | --operator | --holders) [--certificate FILE]",
+		cobra.ExactArgs(1),
+		"Give a person or a program access in the draft, and write their profile",
+	)
 	principal := principalFlags(c)
-	certificate := c.Flags().String("certificate", "", "SM2 certificate with which the person signs in, by TLCP or by signed requests, instead of a token")
+	certificate := c.Flags().String(
+		"certificate",
+		"",
+		"SM2 certificate with which the person signs in, by TLCP or by signed requests, instead of a token",
+	)
 	file := c.Flags().String("out", "", "profile to write, or - to print only the token (default: NAME.profile)")
 	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
 		who, err := principal()
@@ -100,7 +132,8 @@ func provinceAccessAdd() *cobra.Command {
 				w = cli.Stderr(c)
 			}
 			if out.Digest != "" {
-				w.Printf("enrolled certificate %s in the draft; its owner signs in with --login or --tlcp-cert\n", out.Digest)
+				w.Printf("enrolled certificate %s in the draft; its owner signs in with --login or --tlcp-cert\n",
+					out.Digest)
 			}
 			if out.Profile != "" {
 				w.Printf("wrote %s; its owner runs `hutong use %s`\n", out.Profile, filepath.Base(out.Profile))
@@ -124,7 +157,10 @@ func enrolFile(p *province.Province, who access.Principal, file string) (string,
 
 // withDirOrProfile adds --dir and the flags for nodes. It runs action with the key directory, or with a nil p if there is none. It does
 // not lock the directory, which an officer at a prompt may hold.
-func withDirOrProfile(c *cobra.Command, action func(p *province.Province, flags *nodeFlags, args []string) error) *nodeFlags {
+func withDirOrProfile(
+	c *cobra.Command,
+	action func(p *province.Province, flags *nodeFlags, args []string) error,
+) *nodeFlags {
 	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
 	flags := addNodeFlags(c)
 	cli.Does(c, func(args []string) error {
@@ -201,7 +237,8 @@ func provinceAccessList() *cobra.Command {
 		}
 		return cli.Emit(c, map[string][]accessEntry{"entries": entries}, func(w i18n.Printer) {
 			for _, e := range entries {
-				w.Printf("%q  %s  %s  %s\n  %s\n", e.Name, e.Kind, e.Role, strings.TrimSpace(e.Authority+e.Region+" "+e.Address), e.Digest)
+				w.Printf("%q  %s  %s  %s\n  %s\n",
+					e.Name, e.Kind, e.Role, strings.TrimSpace(e.Authority+e.Region+" "+e.Address), e.Digest)
 				w.Printf("  %s\n", accessWords[e.State])
 				if !e.Expires.IsZero() {
 					w.Printf("  can sign in until %s\n", e.Expires)
@@ -250,7 +287,8 @@ func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (en
 		entries = append(entries, accessEntryOf(who, state))
 	}
 	for _, who := range inForce {
-		if listed == stateInForce && !slices.ContainsFunc(draft, func(d access.Principal) bool { return d.Digest == who.Digest }) {
+		if listed == stateInForce &&
+			!slices.ContainsFunc(draft, func(d access.Principal) bool { return d.Digest == who.Digest }) {
 			entries = append(entries, accessEntryOf(who, stateDropped))
 		}
 	}
@@ -258,7 +296,12 @@ func accessEntries(c *cobra.Command, p *province.Province, flags *nodeFlags) (en
 }
 
 // settingsInForce returns the settings and removals of a node. It needs no token if the node has just last.
-func settingsInForce(c *cobra.Command, p *province.Province, flags *nodeFlags, last *settings.Signed) (*settings.Signed, []api.Removal, error) {
+func settingsInForce(
+	c *cobra.Command,
+	p *province.Province,
+	flags *nodeFlags,
+	last *settings.Signed,
+) (*settings.Signed, []api.Removal, error) {
 	nodes, err := flags.open(c, p)
 	if err != nil {
 		return nil, nil, err

@@ -45,19 +45,24 @@ func emitAnchor(c *cobra.Command, p *province.Province, x *list.Anchor) error {
 		if out.Status == list.Withdrawn { // Chinese has another word for it than for a province
 			w.Printf("%s %s (%s) is withdrawn since %s in the draft\n", out.ID, out.Name, out.Authority, out.Since)
 		} else {
-			w.Printf("%s %s (%s) is %s since %s in the draft\n", out.ID, out.Name, out.Authority, phrase.Word(out.Status), out.Since)
+			w.Printf("%s %s (%s) is %s since %s in the draft\n",
+				out.ID, out.Name, out.Authority, phrase.Word(out.Status), out.Since)
 		}
 		for _, t := range out.Types {
 			w.Printf("  may issue %s\n", p.National.Types().Label(t))
 		}
 		if every := x.StatusCoverage.Interval; every > 0 && x.Status == list.Granted {
-			w.Printf("  its credentials are valid only while it sends a heartbeat every %s\n", time.Duration(every)*time.Second)
+			w.Printf("  its credentials are valid only while it sends a heartbeat every %s\n",
+				time.Duration(every)*time.Second)
 		}
 		for _, id := range out.SameKey {
 			w.Printf("  the theft also applies to anchor %s, which has the same key\n", id)
 		}
 		for _, id := range out.StatusKeys {
-			w.Printf("  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province key drop`\n", id.Short())
+			w.Printf(
+				"  its status key %s stays valid for revocations; if it was also stolen, close it with `hutong province key drop`\n",
+				id.Short(),
+			)
 		}
 		toPublish(w, p)
 	})
@@ -67,19 +72,51 @@ func provinceAnchorChange() *cobra.Command {
 	var t province.AnchorTerms
 	c := cli.Command("change ID", cobra.ExactArgs(1),
 		"Withdraw, suspend or grant an anchor in the draft, or change its types, formats, name, status terms or CRLs")
-	c.Flags().StringArrayVar(&t.AddTypes, "add-type", nil, "code or name of a credential type to grant; may be repeated")
-	c.Flags().StringArrayVar(&t.DropTypes, "drop-type", nil, "credential type that was listed by mistake; may be repeated")
+	c.Flags().StringArrayVar(
+		&t.AddTypes,
+		"add-type",
+		nil,
+		"code or name of a credential type to grant; may be repeated",
+	)
+	c.Flags().StringArrayVar(
+		&t.DropTypes,
+		"drop-type",
+		nil,
+		"credential type that was listed by mistake; may be repeated",
+	)
 	c.Flags().StringArrayVar(&t.AddFormats, "add-format", nil, "format to grant: HT1, OFD or PDF; may be repeated")
 	c.Flags().StringArrayVar(&t.DropFormats, "drop-format", nil, "format that was listed by mistake; may be repeated")
 	c.Flags().StringVar(&t.Name, "name", "", "display name")
 	cli.ParsedFlag(c, &t.Signer, signerKind, "signer", "", "operator: the cluster may sign its status changes, too")
-	cli.ParsedFlag(c, &t.Coverage, coverageKind, "coverage", "", "log: from now on all its status changes reach the status log; none: they do not")
+	cli.ParsedFlag(
+		c,
+		&t.Coverage,
+		coverageKind,
+		"coverage",
+		"",
+		"log: from now on all its status changes reach the status log; none: they do not",
+	)
 	intervalFlag(c, &t.Interval)
 	c.Flags().BoolVar(&t.Force, "force", false, "add types that nodes will reject or that look misspelt")
-	c.Flags().StringArrayVar(&t.AddCRLs, "add-crl", nil, "ldap or http address of the CRL that covers its certificate; may be repeated for other addresses of the same CRL")
-	c.Flags().StringArrayVar(&t.DropCRLs, "drop-crl", nil, "address from which the CRL is no longer fetched; may be repeated")
+	c.Flags().StringArrayVar(
+		&t.AddCRLs,
+		"add-crl",
+		nil,
+		"ldap or http address of the CRL that covers its certificate; may be repeated for other addresses of the same CRL",
+	)
+	c.Flags().StringArrayVar(
+		&t.DropCRLs,
+		"drop-crl",
+		nil,
+		"address from which the CRL is no longer fetched; may be repeated",
+	)
 	terms := flagNames(c)
-	cli.TimeFlag(c, &t.Since, "since", "start of the new status (default: now); alone: corrected start of the current status")
+	cli.TimeFlag(
+		c,
+		&t.Since,
+		"since",
+		"start of the new status (default: now); alone: corrected start of the current status",
+	)
 	statusOf := statusFlags(c)
 	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
 		change, err := statusOf()
@@ -114,11 +151,20 @@ func provinceAnchorChange() *cobra.Command {
 func statusFlags(c *cobra.Command) func() (province.AnchorChange, error) {
 	var change province.AnchorChange
 	withdraw := c.Flags().Bool("withdraw", false, "withdraw the anchor; earlier credentials keep their verdicts")
-	suspend := c.Flags().Bool("suspend", false, "suspend the anchor; credentials that it issues from then on are indeterminate")
+	suspend := c.Flags().Bool(
+		"suspend",
+		false,
+		"suspend the anchor; credentials that it issues from then on are indeterminate",
+	)
 	grant := c.Flags().Bool("grant", false, "end its suspension or withdrawal")
 	c.Flags().StringVar(&change.Reason, "reason", "", "why its status changes, as free text")
 	cli.TimeFlag(c, &change.CompromisedSince, "compromised-since", "with --withdraw: time at which the key was stolen")
-	c.Flags().Uint64Var(&change.LastTrustedIndex, "last-trusted", 0, "with --compromised-since: the last status log position before the theft")
+	c.Flags().Uint64Var(
+		&change.LastTrustedIndex,
+		"last-trusted",
+		0,
+		"with --compromised-since: the last status log position before the theft",
+	)
 	c.MarkFlagsMutuallyExclusive("withdraw", "suspend", "grant")
 	return func() (province.AnchorChange, error) {
 		switch {
@@ -131,7 +177,9 @@ func statusFlags(c *cobra.Command) func() (province.AnchorChange, error) {
 		}
 		switch stolen := !change.CompromisedSince.IsZero(); {
 		case stolen != c.Flags().Changed("last-trusted"):
-			return change, errors.New("--compromised-since and --last-trusted must be used together: a thief can forge dates, so the log position decides")
+			return change, errors.New(
+				"--compromised-since and --last-trusted must be used together: a thief can forge dates, so the log position decides",
+			)
 		case stolen && !*withdraw:
 			return change, errors.New("a stolen key ends its anchor; add --withdraw")
 		case (*withdraw || *suspend) && change.Reason == "":
@@ -149,24 +197,41 @@ var (
 )
 
 func roleFlag(c *cobra.Command, roles *[]list.Role) {
-	c.Flags().Func("role", "role of the authority: issuer (default), sealMaker (of electronic seals) or timeStamp, which may be combined; or copyMaker (seals only copies, in OFD); or ca (an intermediate CA, which only links paths)", func(text string) error {
-		role, err := cli.OneOf(list.RoleIssuer, list.RoleCA, list.RoleCopyMaker, list.RoleSealMaker, list.RoleTimeStamp)(text)
-		*roles = append(*roles, role)
-		return err
-	})
+	c.Flags().Func(
+		"role",
+		"role of the authority: issuer (default), sealMaker (of electronic seals) or timeStamp, which may be combined; or copyMaker (seals only copies, in OFD); or ca (an intermediate CA, which only links paths)",
+		func(text string) error {
+			role, err := cli.OneOf(
+				list.RoleIssuer,
+				list.RoleCA,
+				list.RoleCopyMaker,
+				list.RoleSealMaker,
+				list.RoleTimeStamp,
+			)(text)
+			*roles = append(*roles, role)
+			return err
+		},
+	)
 }
 
 // intervalFlag adds --interval, an authority's heartbeat interval. Without the flag, *seconds stays nil.
 func intervalFlag(c *cobra.Command, seconds **uint32) {
-	cli.ParsedFlag(c, seconds, func(text string) (*uint32, error) {
-		const (
-			shortest = list.MinInterval * time.Second
-			longest  = list.MaxInterval * time.Second
-		)
-		d, err := time.ParseDuration(text)
-		if err != nil || d%time.Second != 0 || (d != 0 && (d < shortest || d > longest)) {
-			return nil, fmt.Errorf("want 0, or whole seconds from %s to %s, such as 15m", shortest, longest)
-		}
-		return new(uint32(d / time.Second)), nil
-	}, "interval", "", "with coverage log: how old the authority's latest heartbeat may be, such as 15m; 0 requires no heartbeats")
+	cli.ParsedFlag(
+		c,
+		seconds,
+		func(text string) (*uint32, error) {
+			const (
+				shortest = list.MinInterval * time.Second
+				longest  = list.MaxInterval * time.Second
+			)
+			d, err := time.ParseDuration(text)
+			if err != nil || d%time.Second != 0 || (d != 0 && (d < shortest || d > longest)) {
+				return nil, fmt.Errorf("want 0, or whole seconds from %s to %s, such as 15m", shortest, longest)
+			}
+			return new(uint32(d / time.Second)), nil
+		},
+		"interval",
+		"",
+		"with coverage log: how old the authority's latest heartbeat may be, such as 15m; 0 requires no heartbeats",
+	)
 }

@@ -66,7 +66,13 @@ func provinceAnchorDiscover() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		out := discoverOutput{File: *file, Files: survey.Files, Licences: survey.Licences, Skipped: survey.Skipped, Rows: len(rows)}
+		out := discoverOutput{
+			File:     *file,
+			Files:    survey.Files,
+			Licences: survey.Licences,
+			Skipped:  survey.Skipped,
+			Rows:     len(rows),
+		}
 		out.National = dryrun.NationalName{Sequence: p.National.Sequence, Issued: p.National.Issued}
 		for _, r := range rows {
 			switch {
@@ -87,7 +93,8 @@ func provinceAnchorDiscover() *cobra.Command {
 
 // printNational names the key directory's national list, which may be older than the coordinator's.
 func printNational(w i18n.Printer, n dryrun.NationalName) {
-	cli.Hanging(w, 0, "It uses national list %d of %s; `hutong province join` imports a newer one.", n.Sequence, n.Issued)
+	cli.Hanging(w, 0, "It uses national list %d of %s; `hutong province join` imports a newer one.",
+		n.Sequence, n.Issued)
 }
 
 // writeKeeping writes a file. If it replaces other content, which a person may have edited, it returns its new name.
@@ -119,7 +126,11 @@ func (out discoverOutput) print(w i18n.Printer) {
 }
 
 func provinceAnchorList() *cobra.Command {
-	c := cli.Command("list", cobra.NoArgs, "List the anchors of the draft, with their expiry and whether they are published")
+	c := cli.Command(
+		"list",
+		cobra.NoArgs,
+		"List the anchors of the draft, with their expiry and whether they are published",
+	)
 	return cli.ProvinceDir.With(c, func(p *province.Province, _ []string) error {
 		now := cli.Now()
 		anchors, err := p.List.Anchors(now)
@@ -130,7 +141,12 @@ func provinceAnchorList() *cobra.Command {
 			var t cli.Table
 			t.Header("id", "stage", "expires", "name")
 			for _, a := range anchors {
-				t.Row(a.ID, phrase.Word(a.Stage), a.NotAfter.Std().In(trust.China).Format(time.DateOnly), describeAnchor(&a, now))
+				t.Row(
+					a.ID,
+					phrase.Word(a.Stage),
+					a.NotAfter.Std().In(trust.China).Format(time.DateOnly),
+					describeAnchor(&a, now),
+				)
 			}
 			t.Print(w)
 		})

@@ -22,7 +22,12 @@ import (
 // toPublish prints the last lines of a command that has changed the draft.
 func toPublish(w i18n.Printer, p *province.Province) {
 	if d, progress := p.List.BeingSigned(); d != nil && !progress.Complete && !p.List.IsDraft(d) {
-		cli.Indented(w, 0, "Trust list %d, which is being signed, lacks this change. Publishing replaces it, and its signers sign again.", d.Number)
+		cli.Indented(
+			w,
+			0,
+			"Trust list %d, which is being signed, lacks this change. Publishing replaces it, and its signers sign again.",
+			d.Number,
+		)
 	}
 	w.Printf("Run `hutong province publish` to put this into force.\n")
 }
@@ -34,7 +39,10 @@ func resolveTypes(p *province.Province, types []string) (err error) {
 			return province.ErrNoNational
 		}
 		if types[i], err = p.National.Types().Resolve(types[i]); err != nil {
-			return fmt.Errorf("%w (`hutong province join` without a file fetches the newest national list, which may have more types)", err)
+			return fmt.Errorf(
+				"%w (`hutong province join` without a file fetches the newest national list, which may have more types)",
+				err,
+			)
 		}
 	}
 	return nil
@@ -55,10 +63,26 @@ func firstGiven(c *cobra.Command, names []string) string {
 }
 
 func provinceDiscard() *cobra.Command {
-	c := cli.Command("discard [--draft [ANCHOR] | --restore]", cobra.MaximumNArgs(1), "Drop the trust list that is being signed, or revert changes to the draft")
-	never := c.Flags().Bool("never-published", false, "also drop a fully signed list, or the last one written to a file; no node may ever have received it")
-	draft := c.Flags().Bool("draft", false, "reset one anchor of the draft, or all anchors, rules and codes, to the last published list")
-	restore := c.Flags().Bool("restore", false, "reset the draft to what the nodes have in force, or after a compromise to the last trust list that counts")
+	c := cli.Command(
+		"discard [--draft [ANCHOR] | --restore]",
+		cobra.MaximumNArgs(1),
+		"Drop the trust list that is being signed, or revert changes to the draft",
+	)
+	never := c.Flags().Bool(
+		"never-published",
+		false,
+		"also drop a fully signed list, or the last one written to a file; no node may ever have received it",
+	)
+	draft := c.Flags().Bool(
+		"draft",
+		false,
+		"reset one anchor of the draft, or all anchors, rules and codes, to the last published list",
+	)
+	restore := c.Flags().Bool(
+		"restore",
+		false,
+		"reset the draft to what the nodes have in force, or after a compromise to the last trust list that counts",
+	)
 	c.MarkFlagsMutuallyExclusive("draft", "never-published", "restore")
 	flags := addNodeFlags(c)
 	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
@@ -96,7 +120,11 @@ func checkNeverPublished(c *cobra.Command, p *province.Province, flags *nodeFlag
 	defer nodes.close()
 	pending, _ := p.List.BeingSigned()
 	if d := cmp.Or(pending, p.List.Last()); d != nil && nodes.survey() == nil && nodes.newestList() == d.Digest {
-		return trust.Refuse(trust.Rollback, "trust list %d is in force at the nodes; correct the draft, and run `hutong province publish`", d.Number)
+		return trust.Refuse(
+			trust.Rollback,
+			"trust list %d is in force at the nodes; correct the draft, and run `hutong province publish`",
+			d.Number,
+		)
 	}
 	return nil
 }
@@ -153,19 +181,29 @@ func restoreDraft(c *cobra.Command, p *province.Province, flags *nodeFlags) erro
 		return err
 	}
 	if ahead := nodes.settingsAhead(last); ahead != nil {
-		there, err := withToken(nodes, func(token string) (api.Settings, error) { return ahead.Settings(c.Context(), token) })
+		there, err := withToken(nodes, func(token string) (api.Settings, error) {
+			return ahead.Settings(c.Context(), token)
+		})
 		if err != nil {
-			return fmt.Errorf("reading the province settings: %w; without an operator's token, replace them with `hutong province publish --overwrite-settings`", err)
+			return fmt.Errorf(
+				"reading the province settings: %w; without an operator's token, replace them with `hutong province publish --overwrite-settings`",
+				err,
+			)
 		}
 		s, err := p.RestoreSettings(there)
 		if err != nil {
 			return err
 		}
 		out.Settings = s.Number
-		cli.PreviewWriter(c).Printf("access.yaml is that of province settings %d; settings.yaml is unchanged\n", s.Number)
+		cli.PreviewWriter(c).Printf("access.yaml is that of province settings %d; settings.yaml is unchanged\n",
+			s.Number)
 	}
 	if out == (restoreOutput{}) {
 		return cli.Emitf(c, out, "the key directory is not behind the nodes; nothing changes\n")
 	}
-	return cli.Emitf(c, out, "Repeat your own later changes, check `hutong province show`, and run `hutong province publish`.\n")
+	return cli.Emitf(
+		c,
+		out,
+		"Repeat your own later changes, check `hutong province show`, and run `hutong province publish`.\n",
+	)
 }

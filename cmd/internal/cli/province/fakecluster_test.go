@@ -66,19 +66,38 @@ func newCluster(t *testing.T, threshold int) *fakeCluster {
 	t.Setenv("HUTONG_LANG", "en")
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	f := &fakeCluster{t: t}
-	f.coordinator = trusttest.Must(founding.CreateCoordinator("national", protector, coordinator.Options{Operator: "国家政务服务平台"}, cli.Now))
+	f.coordinator = trusttest.Must(founding.CreateCoordinator("national", protector, coordinator.Options{
+		Operator: "国家政务服务平台",
+	}, cli.Now))
 	nodes := []province.Addresses{{Host: "127.0.0.1", Raft: 7101, P2P: 7201, API: 8101}}
-	p := trusttest.Must(province.Create("sh", protector, province.Options{Code: "310000", Nodes: nodes, ListKeys: 2, ListThreshold: threshold}))
-	trusttest.Must(f.coordinator.Admit(trusttest.Must(os.ReadFile(filepath.Join("sh", province.RequestFile))), coordinator.Terms{}, protector, cli.Now()))
+	p := trusttest.Must(province.Create("sh", protector, province.Options{
+		Code:          "310000",
+		Nodes:         nodes,
+		ListKeys:      2,
+		ListThreshold: threshold,
+	}))
+	trusttest.Must(f.coordinator.Admit(
+		trusttest.Must(os.ReadFile(filepath.Join("sh", province.RequestFile))),
+		coordinator.Terms{},
+		protector,
+		cli.Now(),
+	))
 	trusttest.Must(p.ImportNational(f.nextNational()))
 	trusttest.Must(authority.Create("police", protector, p.Code, policeCode, "上海市公安局", "police"))
 	for i := range f.nodes {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { f.serve(i, w, r) }))
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			f.serve(i, w, r)
+		}))
 		t.Cleanup(server.Close)
 		f.urls = append(f.urls, server.URL)
 	}
 	t.Setenv(cli.NodeVariable, strings.Join(f.urls, ","))
-	f.run(0, "anchor import --dir sh police/issuer.json --type "+licence, "a heartbeat every 15m", "hutong province publish")
+	f.run(
+		0,
+		"anchor import --dir sh police/issuer.json --type "+licence,
+		"a heartbeat every 15m",
+		"hutong province publish",
+	)
 	token, _, _ := strings.Cut(f.run(0, "access add --dir sh li --operator --out -"), "\n")
 	t.Setenv(cli.TokenVariable, token)
 	return f
@@ -120,7 +139,8 @@ func (f *fakeCluster) inForce(number uint64, status list.Status) {
 	}
 	at := slices.IndexFunc(d.Anchors, func(a list.Anchor) bool { return a.ID == "police" })
 	if d.Number != number || d.Anchors[at].Status != status {
-		f.t.Fatalf("in force: list %d with %+v, want list %d in which police is %s", d.Number, d.Anchors[at].Status, number, status)
+		f.t.Fatalf("in force: list %d with %+v, want list %d in which police is %s",
+			d.Number, d.Anchors[at].Status, number, status)
 	}
 }
 
@@ -177,19 +197,26 @@ func (f *fakeCluster) serve(i int, w http.ResponseWriter, r *http.Request) {
 func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	newest := f.nationals[len(f.nationals)-1]
 	digest := sm3.Sum([]byte(access.BearerToken(r.Header.Get("Authorization")))).String()
-	operator := slices.ContainsFunc(f.entries(i), func(e access.Principal) bool { return e.Operator() && e.Digest == digest })
+	operator := slices.ContainsFunc(f.entries(i), func(e access.Principal) bool {
+		return e.Operator() && e.Digest == digest
+	})
 	switch route := r.Method + " " + r.URL.Path; {
 	case f.nodes[i].down:
 		return http.StatusInternalServerError, "internal"
 	case route == "GET /v1/node":
 		d := cmp.Or(f.list(), new(list.Document))
 		return http.StatusOK, api.NodeState{
-			Kind:      api.KindNode,
-			Node:      strconv.Itoa(i),
-			Province:  "310000",
-			Settings:  new(f.state(i)),
-			National:  &api.NationalState{Sequence: newest.Sequence},
-			Provinces: []api.ProvinceState{{Province: "310000", List: d.Number, ListDigest: d.Digest, Refused: []api.RefusedAnchor{}}},
+			Kind:     api.KindNode,
+			Node:     strconv.Itoa(i),
+			Province: "310000",
+			Settings: new(f.state(i)),
+			National: &api.NationalState{Sequence: newest.Sequence},
+			Provinces: []api.ProvinceState{{
+				Province:   "310000",
+				List:       d.Number,
+				ListDigest: d.Digest,
+				Refused:    []api.RefusedAnchor{},
+			}},
 		}
 	case route == "GET /v1/national-list":
 		return http.StatusOK, f.nationals[trusttest.Must(strconv.Atoi(r.FormValue("sequence")))-1].Raw
@@ -213,7 +240,11 @@ func (f *fakeCluster) answer(i int, r *http.Request, body []byte) (int, any) {
 	case !operator:
 		return http.StatusUnauthorized, "unauthorized"
 	case route == "GET /v1/settings":
-		return http.StatusOK, api.Settings{State: f.state(i), Envelope: f.signed(i).Raw, Removals: append([]api.Removal{}, f.removals...)}
+		return http.StatusOK, api.Settings{
+			State:    f.state(i),
+			Envelope: f.signed(i).Raw,
+			Removals: append([]api.Removal{}, f.removals...),
+		}
 	}
 	var request api.RemovalRequest
 	var removed []api.Removal

@@ -33,28 +33,92 @@ type anchorImport struct {
 
 func provinceAnchorImport() *cobra.Command {
 	var i anchorImport
-	c := cli.Command("import ANCHORS.csv | ISSUER.json [--type TYPE] | CERT.pem (--request ISSUER.json | --id ID --name NAME --authority CODE | --renews ID)",
-		cobra.ExactArgs(1), "Add to the draft a spreadsheet of anchors, an authority's request or next status key, or a certificate from a licensed CA")
-	c.Flags().StringArrayVar(&i.Types, "type", nil, "code or name of a credential type that it may issue; may be repeated")
+	c := cli.Command(
+		"import ANCHORS.csv | ISSUER.json [--type TYPE] | CERT.pem (--request ISSUER.json | --id ID --name NAME --authority CODE | --renews ID)",
+		cobra.ExactArgs(1),
+		"Add to the draft a spreadsheet of anchors, an authority's request or next status key, or a certificate from a licensed CA",
+	)
+	c.Flags().StringArrayVar(
+		&i.Types,
+		"type",
+		nil,
+		"code or name of a credential type that it may issue; may be repeated",
+	)
 	roleFlag(c, &i.Roles)
-	c.Flags().StringArrayVar(&i.Formats, "format", nil, "format that it may issue in: HT1, OFD or PDF; may be repeated (default with an issuer.json: HT1)")
-	cli.ParsedFlag(c, &i.Signer, signerKind, "signer", "", "signer of its status batches: self or operator (default: self if it brings a status key)")
-	cli.ParsedFlag(c, &i.Coverage, coverageKind, "coverage", "", "log: all its status changes reach the status log; none: they do not (default for an issuer: log)")
+	c.Flags().StringArrayVar(
+		&i.Formats,
+		"format",
+		nil,
+		"format that it may issue in: HT1, OFD or PDF; may be repeated (default with an issuer.json: HT1)",
+	)
+	cli.ParsedFlag(
+		c,
+		&i.Signer,
+		signerKind,
+		"signer",
+		"",
+		"signer of its status batches: self or operator (default: self if it brings a status key)",
+	)
+	cli.ParsedFlag(
+		c,
+		&i.Coverage,
+		coverageKind,
+		"coverage",
+		"",
+		"log: all its status changes reach the status log; none: they do not (default for an issuer: log)",
+	)
 	intervalFlag(c, &i.interval)
 	c.Flag("interval").DefValue = "15m"
-	cli.TimeFlag(c, &i.Since, "since", "start of the grant, such as 2026-11-22T08:00:00Z (default: the start of the certificate)")
+	cli.TimeFlag(
+		c,
+		&i.Since,
+		"since",
+		"start of the grant, such as 2026-11-22T08:00:00Z (default: the start of the certificate)",
+	)
 	i.grant = flagNames(c)
-	cli.ParsedFlag(c, &i.Request, keydir.Read, "request", "", "the authority's issuer.json, with its id, name, code and status key")
+	cli.ParsedFlag(
+		c,
+		&i.Request,
+		keydir.Read,
+		"request",
+		"",
+		"the authority's issuer.json, with its id, name, code and status key",
+	)
 	c.Flags().StringVar(&i.ID, "id", "", "id of the anchor, which is never reused: a-z, 0-9, dot and hyphen")
 	c.Flags().StringVar(&i.Name, "name", "", "display name of the issuer")
 	c.Flags().StringVar(&i.Authority, "authority", "", "the issuer's unified social credit code")
-	c.Flags().StringArrayVar(&i.Subjects, "subject", nil, "CA only: organisation code, or SM3 of the subject name, of an end entity that it vouches for; may be repeated")
+	c.Flags().StringArrayVar(
+		&i.Subjects,
+		"subject",
+		nil,
+		"CA only: organisation code, or SM3 of the subject name, of an end entity that it vouches for; may be repeated",
+	)
 	i.certified = slices.DeleteFunc(flagNames(c), func(name string) bool { return slices.Contains(i.grant, name) })
-	c.Flags().StringVar(&i.renews, "renews", "", "id of the anchor whose terms the renewed certificate gets; that anchor stays for earlier credentials")
-	c.Flags().StringVar(&i.digest, "digest", "", "for a next status key: the request's digest as the authority confirms it, if the anchor's key did not sign the request")
-	c.Flags().BoolVar(&i.Force, "force", false, "list it even if nodes will reject it, it names another authority, or it can never pass in its role")
+	c.Flags().StringVar(
+		&i.renews,
+		"renews",
+		"",
+		"id of the anchor whose terms the renewed certificate gets; that anchor stays for earlier credentials",
+	)
+	c.Flags().StringVar(
+		&i.digest,
+		"digest",
+		"",
+		"for a next status key: the request's digest as the authority confirms it, if the anchor's key did not sign the request",
+	)
+	c.Flags().BoolVar(
+		&i.Force,
+		"force",
+		false,
+		"list it even if nodes will reject it, it names another authority, or it can never pass in its role",
+	)
 	ofOne := flagNames(c)
-	c.Flags().StringVar(&i.profiles, "profiles", "profiles", "spreadsheet only: directory for the profile of each authority that has no access yet; empty for none")
+	c.Flags().StringVar(
+		&i.profiles,
+		"profiles",
+		"profiles",
+		"spreadsheet only: directory for the profile of each authority that has no access yet; empty for none",
+	)
 	c.Flags().BoolVar(&i.yes, "yes", false, "spreadsheet only: import without asking")
 	return cli.ProvinceDir.With(cli.Changes(c), func(p *province.Province, args []string) error {
 		file, err := keydir.Read(args[0])
@@ -93,7 +157,9 @@ func (i *anchorImport) request(c *cobra.Command, p *province.Province, file []by
 		}
 		return cli.Emit(c, map[string]any{"id": k.Key.ID(), "anchor": k.Anchor, "from": k.From}, func(w i18n.Printer) {
 			w.Printf("status key %s of anchor %s is in the draft\n", k.Key.ID().Short(), k.Anchor)
-			w.Printf("Close the old key with `hutong province key drop` once it is unused, or immediately after a theft.\n")
+			w.Printf(
+				"Close the old key with `hutong province key drop` once it is unused, or immediately after a theft.\n",
+			)
 			toPublish(w, p)
 		})
 	}
@@ -121,7 +187,10 @@ func (i *anchorImport) certificate(c *cobra.Command, p *province.Province, file 
 	case i.digest != "":
 		return errDigest
 	case i.renews != "" && given != "":
-		return fmt.Errorf("a renewed certificate keeps the anchor's terms; omit --%s, and use `hutong province anchor change` afterwards", given)
+		return fmt.Errorf(
+			"a renewed certificate keeps the anchor's terms; omit --%s, and use `hutong province anchor change` afterwards",
+			given,
+		)
 	case i.renews != "":
 		results, err = p.List.RenewAnchor(i.renews, file, i.Force, cli.Now())
 	default:

@@ -25,7 +25,11 @@ func provinceInit() *cobra.Command {
 	var hosts, listen, connections []string
 	var n, base int
 	var o province.Options
-	c := cli.Command("init CODE --host A,B,C --allow RANGE", cobra.ExactArgs(1), "Create a province's key directory, its nodes and its request to be admitted")
+	c := cli.Command(
+		"init CODE --host A,B,C --allow RANGE",
+		cobra.ExactArgs(1),
+		"Create a province's key directory, its nodes and its request to be admitted",
+	)
 	c.Long = `Creates all keys, the nodes' certificates, settings.yaml, the operator's profile and the request to the coordinator.
 CODE is the province's GB/T 2260 code, such as 310000. The nodes serve HTTPS, encrypt their data and keep an audit log.
 Without --host, three nodes run on this machine.`
@@ -34,14 +38,34 @@ Without --host, three nodes run on this machine.`
 	f.StringSliceVar(&hosts, "host", nil, "advertised IP address or name of each node: 3 or 5 survive a failure")
 	f.StringSliceVar(&o.Allow, "allow", nil, "address ranges of the clients, such as 10.31.0.0/16")
 	f.IntVar(&n, "nodes", 0, "number of nodes, if all run on one machine")
-	f.StringSliceVar(&listen, "listen", nil, "IP address to listen on if it differs from --host, as behind a gateway; one for all nodes or a comma-separated list")
-	f.IntVar(&base, "base-port", province.BasePort, "a node listens on this (cluster), + 100 (federation) and + 1000 (HTTP); on a shared machine, node i adds i")
+	f.StringSliceVar(
+		&listen,
+		"listen",
+		nil,
+		"IP address to listen on if it differs from --host, as behind a gateway; one for all nodes or a comma-separated list",
+	)
+	f.IntVar(
+		&base,
+		"base-port",
+		province.BasePort,
+		"a node listens on this (cluster), + 100 (federation) and + 1000 (HTTP); on a shared machine, node i adds i",
+	)
 	f.IntVar(&o.ListKeys, "list-keys", 1, "number of keys for trust lists")
 	f.IntVar(&o.ListThreshold, "list-threshold", 1, "number of keys that must sign a trust list")
-	f.StringVar(&o.Authority, "authority", "", "the operator's unified social credit code, under which its CA is listed (default: the province's code)")
+	f.StringVar(
+		&o.Authority,
+		"authority",
+		"",
+		"the operator's unified social credit code, under which its CA is listed (default: the province's code)",
+	)
 	f.StringSliceVar(&connections, "tlcp", nil, "speak only TLCP (GB/T 38636) on these connections")
 	c.Flag("tlcp").NoOptDefVal = "cluster,federation,api"
-	f.BoolVar(&o.SignedConfiguration, "signed-configuration", false, "sign each node.yaml; a node then needs its pin to start")
+	f.BoolVar(
+		&o.SignedConfiguration,
+		"signed-configuration",
+		false,
+		"sign each node.yaml; a node then needs its pin to start",
+	)
 	f.BoolVar(&o.PlainHTTP, "plain-http", false, "serve HTTP in clear, behind a front end or for a trial")
 	return cli.Does(c, func(args []string) (err error) {
 		if len(hosts) == 0 {
@@ -72,7 +96,9 @@ Without --host, three nodes run on this machine.`
 		if err != nil {
 			return cli.Usage(err, trust.UnknownProvince)
 		}
-		return cli.Emit(c, provinceInitOutput{*dir, p.Code, p.NameZH, p.Digest, p.Nodes}, func(w i18n.Printer) { printProvince(w, p) })
+		return cli.Emit(c, provinceInitOutput{*dir, p.Code, p.NameZH, p.Digest, p.Nodes}, func(w i18n.Printer) {
+			printProvince(w, p)
+		})
 	})
 }
 
@@ -84,7 +110,14 @@ func printProvince(w i18n.Printer, p *province.Province) {
 	for _, n := range p.Nodes {
 		w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.URL(n), n.Peer)
 	}
-	w.Printf("%s has the operator's token. Back this directory up: only its keys open the nodes' data, backups and audit logs.\n", in(profile.File))
-	w.Printf("Production needs PostgreSQL for the records of use: set records.postgres in %s.\n", in(province.SettingsFile))
-	w.Printf("Send %s to the national coordinator. With the file that comes back, run `hutong province join national.json`.\n", in(province.RequestFile))
+	w.Printf(
+		"%s has the operator's token. Back this directory up: only its keys open the nodes' data, backups and audit logs.\n",
+		in(profile.File),
+	)
+	w.Printf("Production needs PostgreSQL for the records of use: set records.postgres in %s.\n",
+		in(province.SettingsFile))
+	w.Printf(
+		"Send %s to the national coordinator. With the file that comes back, run `hutong province join national.json`.\n",
+		in(province.RequestFile),
+	)
 }

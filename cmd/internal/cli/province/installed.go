@@ -21,7 +21,9 @@ func neededAtOnce(d *list.Document) (keys []trust.Digest) {
 
 // newKeys returns the keys of neededAtOnce that d has and before has not.
 func newKeys(before, d *list.Document) []trust.Digest {
-	return slices.DeleteFunc(neededAtOnce(d), func(key trust.Digest) bool { return slices.Contains(neededAtOnce(before), key) })
+	return slices.DeleteFunc(neededAtOnce(d), func(key trust.Digest) bool {
+		return slices.Contains(neededAtOnce(before), key)
+	})
 }
 
 // lacking returns the id of a reached node that lacks one of keys, or "".
@@ -41,8 +43,12 @@ func (s *targets) lacking(keys ...trust.Digest) string {
 // checkInstalled refuses a list that puts a key into force which a node lacks, because that node would stop answering.
 func (b *publication) checkInstalled(d *list.Document) error {
 	if node := b.nodes.lacking(newKeys(b.inForce, d)...); node != "" && !b.beforeInstall {
-		return trust.Refuse(trust.NotReady, "%s lacks the new subject or encryption key; install the bundles first, with `hutong node install`, and publish again; "+
-			"if the list cannot wait, as after a theft, repeat the command with --before-install", node)
+		return trust.Refuse(
+			trust.NotReady,
+			"%s lacks the new subject or encryption key; install the bundles first, with `hutong node install`, and publish again; "+
+				"if the list cannot wait, as after a theft, repeat the command with --before-install",
+			node,
+		)
 	}
 	return nil
 }
@@ -52,12 +58,22 @@ func (b *publication) installWarnings(last, d *list.Document) (all []phrase.Text
 	keys := newKeys(last, d)
 	unknown := b.nodes == nil || len(b.nodes.reached()) < len(b.nodes.all)
 	if len(keys) > 0 && ((unknown && last != nil) || b.nodes.lacking(keys...) != "") {
-		all = append(all, phrase.New("the subject or encryption key is new; a node without its bundle cannot judge by identifier, or answer other provinces"))
+		all = append(
+			all,
+			phrase.New(
+				"the subject or encryption key is new; a node without its bundle cannot judge by identifier, or answer other provinces",
+			),
+		)
 	}
 	if n := len(d.OperatorStatusKeys); n > 0 {
 		newest := trust.Digest(d.OperatorStatusKeys[n-1].Key.ID())
 		if (unknown && last != nil && len(last.OperatorStatusKeys) < n) || b.nodes.lacking(newest) != "" {
-			all = append(all, phrase.New("the operator key is new; install the bundles right after this, because the cluster cannot sign for authorities once the old key is closed"))
+			all = append(
+				all,
+				phrase.New(
+					"the operator key is new; install the bundles right after this, because the cluster cannot sign for authorities once the old key is closed",
+				),
+			)
 		}
 	}
 	return all

@@ -23,43 +23,58 @@ type joinOutput struct {
 }
 
 func provinceJoin() *cobra.Command {
-	c := cli.Command("join [FILE]", cobra.MaximumNArgs(1), "Import the national list, and write the bundles of the nodes")
+	c := cli.Command(
+		"join [FILE]",
+		cobra.MaximumNArgs(1),
+		"Import the national list, and write the bundles of the nodes",
+	)
 	c.Long = `Imports the national list in FILE, or else the newest that the province's nodes have. It then writes the bundles that are
 missing or out of date. With both FILE and --node, it also sends the list to that node.`
-	repin := c.Flags().Bool("repin", false, "pin this list, because the coordinator dropped the pinned one before any node had it")
+	repin := c.Flags().Bool(
+		"repin",
+		false,
+		"pin this list, because the coordinator dropped the pinned one before any node had it",
+	)
 	node := cli.OptionalNodeFlag(c)
-	return cli.ProvinceDir.WithKeys(cli.Changes(c), func(p *province.Province, protector keyfile.Protector, args []string) error {
-		list, err := nationalListFrom(c, p, args, *node)
-		if err != nil {
-			return err
-		}
-		pin := p.Pin
-		take := p.ImportNational
-		if *repin {
-			take = p.Repin
-		}
-		d, err := take(list)
-		if err != nil {
-			return err
-		}
-		written, err := pack(c, p, protector, nil)
-		if err == nil && len(args) > 0 && c.Flags().Changed("node") {
-			err = sendNational(c, *node, list)
-		}
-		if err != nil {
-			return err
-		}
-		return cli.Emit(c, joinOutput{d.Sequence, d.Digest, p.Pin, written}, func(w i18n.Printer) {
-			w.Printf("national list %d, digest\n  %s\n", d.Sequence, d.Digest)
-			written.print(w)
-			if !pin.IsZero() && pin != p.Pin {
-				w.Printf("The bundles pin this list now. A node that has started from the dropped list must first lose its data directory.\n")
+	return cli.ProvinceDir.WithKeys(
+		cli.Changes(c),
+		func(p *province.Province, protector keyfile.Protector, args []string) error {
+			list, err := nationalListFrom(c, p, args, *node)
+			if err != nil {
+				return err
 			}
-			if pin.IsZero() {
-				w.Printf("When the nodes run, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n")
+			pin := p.Pin
+			take := p.ImportNational
+			if *repin {
+				take = p.Repin
 			}
-		})
-	})
+			d, err := take(list)
+			if err != nil {
+				return err
+			}
+			written, err := pack(c, p, protector, nil)
+			if err == nil && len(args) > 0 && c.Flags().Changed("node") {
+				err = sendNational(c, *node, list)
+			}
+			if err != nil {
+				return err
+			}
+			return cli.Emit(c, joinOutput{d.Sequence, d.Digest, p.Pin, written}, func(w i18n.Printer) {
+				w.Printf("national list %d, digest\n  %s\n", d.Sequence, d.Digest)
+				written.print(w)
+				if !pin.IsZero() && pin != p.Pin {
+					w.Printf(
+						"The bundles pin this list now. A node that has started from the dropped list must first lose its data directory.\n",
+					)
+				}
+				if pin.IsZero() {
+					w.Printf(
+						"When the nodes run, list the authorities with `hutong province anchor import`, and run `hutong province publish`.\n",
+					)
+				}
+			})
+		},
+	)
 }
 
 func nationalListFrom(c *cobra.Command, p *province.Province, files []string, node string) ([]byte, error) {
@@ -75,7 +90,9 @@ func nationalListFrom(c *cobra.Command, p *province.Province, files []string, no
 func sendNational(c *cobra.Command, node string, list []byte) error {
 	cli.SayNode(c, node)
 	_, err := cli.CallNode(node, func(n *client.Client) (api.ListAccepted, error) {
-		return client.WhileBusy(c.Context(), func() (api.ListAccepted, error) { return n.PublishNational(c.Context(), list) })
+		return client.WhileBusy(c.Context(), func() (api.ListAccepted, error) {
+			return n.PublishNational(c.Context(), list)
+		})
 	})
 	return err
 }

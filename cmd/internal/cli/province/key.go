@@ -23,7 +23,14 @@ import (
 )
 
 func keyCommand() *cobra.Command {
-	return cli.Group("key", "List, replace and drop the province's keys and certificates", keyList(), keyRotate(), keyDrop(), keyIssue())
+	return cli.Group(
+		"key",
+		"List, replace and drop the province's keys and certificates",
+		keyList(),
+		keyRotate(),
+		keyDrop(),
+		keyIssue(),
+	)
 }
 
 // The kinds of `key rotate` that are no province.Kind.
@@ -34,17 +41,31 @@ const (
 
 // afterRotation has the steps that follow the rotation of each kind.
 var afterRotation = map[province.Kind]phrase.Text{
-	province.ListKey:       phrase.New("When the national list names the key, run `hutong province join`, sign a trust list with the new key, and drop the old one with `hutong province key drop`."),
-	province.HeadKey:       phrase.New("Install the bundles before the national list names the key. Then run `hutong province join`, and drop the old key with `hutong province key drop`."),
-	province.OperatorKey:   phrase.New("Run `hutong province publish` before you install the bundles. Close the old key with `hutong province key drop` once it is unused, or immediately after a theft."),
+	province.ListKey: phrase.New(
+		"When the national list names the key, run `hutong province join`, sign a trust list with the new key, and drop the old one with `hutong province key drop`.",
+	),
+	province.HeadKey: phrase.New(
+		"Install the bundles before the national list names the key. Then run `hutong province join`, and drop the old key with `hutong province key drop`.",
+	),
+	province.OperatorKey: phrase.New(
+		"Run `hutong province publish` before you install the bundles. Close the old key with `hutong province key drop` once it is unused, or immediately after a theft.",
+	),
 	province.SubjectKey:    phrase.New("Install the bundles first; then run `hutong province publish`."),
 	province.EncryptionKey: phrase.New("Install the bundles first; then run `hutong province publish`."),
-	province.StorageKey:    phrase.New("Keep a copy of the key apart from the backups: they cannot be restored without it."),
-	province.AuditKey:      phrase.New("If the readers have changed, run `hutong province publish`."),
-	province.SecretKey:     phrase.New("Installing the bundles ends all console sessions, holders' codes and download links."),
-	province.ConfigKey:     phrase.New("Install the bundles on all nodes and mirrors with `hutong node install --new-key BUNDLE`; then run `hutong province publish`, and destroy the old key's file."),
-	peerKind:               phrase.New("Run `hutong province publish`; the trust list then names both peers. When the other provinces have it, run `hutong province key drop NODE`."),
-	certificateKind:        phrase.New("The nodes load new certificates without a restart."),
+	province.StorageKey: phrase.New(
+		"Keep a copy of the key apart from the backups: they cannot be restored without it.",
+	),
+	province.AuditKey: phrase.New("If the readers have changed, run `hutong province publish`."),
+	province.SecretKey: phrase.New(
+		"Installing the bundles ends all console sessions, holders' codes and download links.",
+	),
+	province.ConfigKey: phrase.New(
+		"Install the bundles on all nodes and mirrors with `hutong node install --new-key BUNDLE`; then run `hutong province publish`, and destroy the old key's file.",
+	),
+	peerKind: phrase.New(
+		"Run `hutong province publish`; the trust list then names both peers. When the other provinces have it, run `hutong province key drop NODE`.",
+	),
+	certificateKind: phrase.New("The nodes load new certificates without a restart."),
 }
 
 const kinds = "list, head, operator, subject, encryption, storage, audit, secret, config, peer NODE, certificates"
@@ -68,7 +89,11 @@ type rotation struct {
 
 func keyRotate() *cobra.Command {
 	var r rotation
-	c := cli.Command("rotate KIND [NAME]", cobra.RangeArgs(1, 2), "Generate the next key of a kind, or renew the certificates; write the bundles")
+	c := cli.Command(
+		"rotate KIND [NAME]",
+		cobra.RangeArgs(1, 2),
+		"Generate the next key of a kind, or renew the certificates; write the bundles",
+	)
 	c.Long = `KIND is one of:
   list, head     sign trust lists and heads; the coordinator must admit the new request
   operator       signs status changes for authorities that cannot
@@ -80,41 +105,61 @@ func keyRotate() *cobra.Command {
   config         signs the province settings and the bundles
   peer NODE      identifies a node to other provinces
   certificates   renews all certificates of nodes and mirrors for two years`
-	c.Flags().IntVar(&r.threshold, "list-threshold", 0, "number of list keys that must sign from then on (default: unchanged)")
-	cli.ParsedFlag(c, &r.readers, auditlog.ReadKeys, "readers", "", "PEM file with the auditors' SM2 public keys, for audit (default: unchanged)")
-	c.Flags().StringSliceVar(&r.hosts, "host", nil, "further name or IP address of the HTTP interface, such as a load balancer's")
-	return cli.ProvinceDir.WithKeys(cli.Changes(c), func(p *province.Province, protector keyfile.Protector, args []string) error {
-		r.kind = province.Kind(args[0])
-		r.owner = strings.Join(args[1:], "")
-		if err := r.check(); err != nil {
-			return err
-		}
-		out, err := r.run(p, protector)
-		if err != nil {
-			return err
-		}
-		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
-			return err
-		}
-		return cli.Emit(c, out, func(w i18n.Printer) {
-			if out.File != "" {
-				w.Printf("%s key %s in %s\n", string(out.Kind), shortID(out.ID), out.File)
+	c.Flags().IntVar(
+		&r.threshold,
+		"list-threshold",
+		0,
+		"number of list keys that must sign from then on (default: unchanged)",
+	)
+	cli.ParsedFlag(
+		c,
+		&r.readers,
+		auditlog.ReadKeys,
+		"readers",
+		"",
+		"PEM file with the auditors' SM2 public keys, for audit (default: unchanged)",
+	)
+	c.Flags().StringSliceVar(
+		&r.hosts,
+		"host",
+		nil,
+		"further name or IP address of the HTTP interface, such as a load balancer's",
+	)
+	return cli.ProvinceDir.WithKeys(
+		cli.Changes(c),
+		func(p *province.Province, protector keyfile.Protector, args []string) error {
+			r.kind = province.Kind(args[0])
+			r.owner = strings.Join(args[1:], "")
+			if err := r.check(); err != nil {
+				return err
 			}
-			out.Bundles.print(w)
-			switch r.kind {
-			case province.ListKey, province.HeadKey:
-				printKeyRequest(w, p)
-			case province.AuditKey:
-				w.Printf("Give %s to the auditor.\n", p.AuditKeysOf(r.owner))
-			case peerKind:
-				printRequest(w, out.Request)
+			out, err := r.run(p, protector)
+			if err != nil {
+				return err
 			}
-			if r.newCA {
-				printNewInterface(w, p, out.Request)
+			if out.Bundles, err = pack(c, p, protector, nil); err != nil {
+				return err
 			}
-			w.Printf("%s\n", afterRotation[r.kind])
-		})
-	})
+			return cli.Emit(c, out, func(w i18n.Printer) {
+				if out.File != "" {
+					w.Printf("%s key %s in %s\n", string(out.Kind), shortID(out.ID), out.File)
+				}
+				out.Bundles.print(w)
+				switch r.kind {
+				case province.ListKey, province.HeadKey:
+					printKeyRequest(w, p)
+				case province.AuditKey:
+					w.Printf("Give %s to the auditor.\n", p.AuditKeysOf(r.owner))
+				case peerKind:
+					printRequest(w, out.Request)
+				}
+				if r.newCA {
+					printNewInterface(w, p, out.Request)
+				}
+				w.Printf("%s\n", afterRotation[r.kind])
+			})
+		},
+	)
 }
 
 // shortID abbreviates a key id to its start, and a peer id to its end, because all of those start alike.
@@ -127,12 +172,16 @@ func shortID(id string) string {
 
 func printKeyRequest(w i18n.Printer, p *province.Province) {
 	w.Printf("request digest\n  %s\n", p.Digest)
-	w.Printf("Send %s to the national coordinator; the change takes effect with a new national list.\n", filepath.Join(p.Dir(), province.RequestFile))
+	w.Printf("Send %s to the national coordinator; the change takes effect with a new national list.\n",
+		filepath.Join(p.Dir(), province.RequestFile))
 }
 
 // printNewInterface says who must learn that the nodes have other addresses or another CA.
 func printNewInterface(w i18n.Printer, p *province.Province, request trust.Digest) {
-	w.Printf("Clients then need the addresses and the CA that %s now has; `hutong province access add` writes such profiles.\n", profile.File)
+	w.Printf(
+		"Clients then need the addresses and the CA that %s now has; `hutong province access add` writes such profiles.\n",
+		profile.File,
+	)
 	if request.IsZero() {
 		w.Printf("The request still names the old ones; repeat this command when its keys are here.\n")
 	} else {
@@ -149,7 +198,8 @@ func (r *rotation) check() error {
 		return errors.New("name the node: hutong province key rotate peer NODE")
 	case r.owner != "" && !is(peerKind, province.StorageKey, province.AuditKey):
 		return errors.New("only peer, storage and audit take a name; leave it out")
-	case r.threshold != 0 && !is(province.ListKey, province.HeadKey), r.readers != nil && !is(province.AuditKey), r.hosts != nil && !is(certificateKind):
+	case r.threshold != 0 && !is(province.ListKey, province.HeadKey), r.readers != nil && !is(province.AuditKey),
+		r.hosts != nil && !is(certificateKind):
 		return errors.New("--list-threshold goes with list, --readers with audit, and --host with certificates")
 	}
 	return nil
@@ -171,7 +221,11 @@ func (r *rotation) run(p *province.Province, protector keyfile.Protector) (keyOu
 		}
 		return keyOutput{Kind: r.kind, ID: done.Node.NextPeer, File: done.KeyFile, Request: done.Request}, nil
 	case province.ListKey, province.HeadKey:
-		done, err := p.ChangeKeys(province.KeyChange{Role: national.Role(r.kind), Add: true, ListThreshold: r.threshold}, protector)
+		done, err := p.ChangeKeys(province.KeyChange{
+			Role:          national.Role(r.kind),
+			Add:           true,
+			ListThreshold: r.threshold,
+		}, protector)
 		if err != nil {
 			return keyOutput{}, err
 		}

@@ -20,14 +20,27 @@ import (
 
 func keyDrop() *cobra.Command {
 	var change province.KeyChange
-	c := cli.Command("drop KEYID | NODE | --name NAME | --pair FILE", cobra.MaximumNArgs(1), "Stop trusting a replaced or stolen key; its file is kept")
+	c := cli.Command(
+		"drop KEYID | NODE | --name NAME | --pair FILE",
+		cobra.MaximumNArgs(1),
+		"Stop trusting a replaced or stolen key; its file is kept",
+	)
 	c.Long = `KEYID is at least 8 digits of an id from hutong province key list. A list or head key leaves the request. A status key of the
 operator or of an authority is closed in the draft, from the log position --until on. NODE finishes the rotation of that node's
 peer key. --name and --pair revoke the TLCP keys of a stolen client or server, or of a removed node.`
 	f := c.Flags()
-	f.IntVar(&change.ListThreshold, "list-threshold", 0, "number of list keys that must sign from then on (default: unchanged)")
+	f.IntVar(
+		&change.ListThreshold,
+		"list-threshold",
+		0,
+		"number of list keys that must sign from then on (default: unchanged)",
+	)
 	f.BoolVar(&change.Stolen, "stolen", false, "drop the key even though that invalidates the published trust list")
-	until := f.String("until", "", "the first log position at which a status key is invalid, such as that of the thief's first batch; now asks a node")
+	until := f.String(
+		"until",
+		"",
+		"the first log position at which a status key is invalid, such as that of the thief's first batch; now asks a node",
+	)
 	name := f.String("name", "", "revoke all pairs that were issued under this name or node id")
 	file := f.String("pair", "", "revoke the pair in this file")
 	node := cli.OptionalNodeFlag(c)
@@ -63,14 +76,22 @@ func dropFromRequest(c *cobra.Command, p *province.Province, change province.Key
 	if err != nil {
 		return err
 	}
-	return cli.Emit(c, keyOutput{Kind: province.Kind(change.Role), ID: done.ID.String(), Request: done.Digest, Bundles: bundles{}}, func(w i18n.Printer) {
-		w.Printf("%s key %s is dropped from the request\n", phrase.Word(change.Role), done.ID.Short())
-		printKeyRequest(w, p)
-		if change.Role == national.RoleHead {
-			cli.Hanging(w, 0, "The request cannot report a theft. If this key or an earlier head key may be stolen, tell the coordinator its id for `hutong national admit --stolen`; otherwise it still confirms receipts.")
-		}
-		w.Printf("When that list is published, import it with `hutong province join`.\n")
-	})
+	return cli.Emit(
+		c,
+		keyOutput{Kind: province.Kind(change.Role), ID: done.ID.String(), Request: done.Digest, Bundles: bundles{}},
+		func(w i18n.Printer) {
+			w.Printf("%s key %s is dropped from the request\n", phrase.Word(change.Role), done.ID.Short())
+			printKeyRequest(w, p)
+			if change.Role == national.RoleHead {
+				cli.Hanging(
+					w,
+					0,
+					"The request cannot report a theft. If this key or an earlier head key may be stolen, tell the coordinator its id for `hutong national admit --stolen`; otherwise it still confirms receipts.",
+				)
+			}
+			w.Printf("When that list is published, import it with `hutong province join`.\n")
+		},
+	)
 }
 
 func finishPeer(c *cobra.Command, p *province.Province, node string) error {
@@ -89,7 +110,9 @@ func finishPeer(c *cobra.Command, p *province.Province, node string) error {
 	return cli.Emit(c, keyOutput{peerKind, r.Node.Peer, r.KeyFile, r.Request, written}, func(w i18n.Printer) {
 		w.Printf("node %s is peer\n  %s\n", r.Node.ID, r.Node.Peer)
 		written.print(w)
-		w.Printf("When the node runs with its new bundle, run `hutong province publish`; the old peer is then rejected.\n")
+		w.Printf(
+			"When the node runs with its new bundle, run `hutong province publish`; the old peer is then rejected.\n",
+		)
 		printRequest(w, r.Request)
 	})
 }
@@ -138,7 +161,9 @@ func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node s
 			return err
 		}
 	case err != nil:
-		return errors.New("a status key is closed from a log position on; pass --until now for a replaced key, or the position of the thief's first batch")
+		return errors.New(
+			"a status key is closed from a log position on; pass --until now for a replaced key, or the position of the thief's first batch",
+		)
 	}
 	k, err := p.List.CloseStatusKey(id, until, cli.Now())
 	if err != nil {
@@ -146,9 +171,14 @@ func closeStatusKey(c *cobra.Command, p *province.Province, id, position, node s
 	}
 	out := statusKeyEntry(*k)
 	return cli.Emit(c, out, func(w i18n.Printer) {
-		w.Printf("status key %s of %s counts only below position %d of the status log, in the draft\n", k.Key.ID().Short(), statusOwner(*k), until)
-		w.Printf("Run `hutong province publish` to put this into force. That reverts all changes that the key signed from that position on.\n")
-		w.Printf("Credentials that they revoked or suspended are then in doubt. Their authority settles them with `hutong issuer show` and another key.\n")
+		w.Printf("status key %s of %s counts only below position %d of the status log, in the draft\n",
+			k.Key.ID().Short(), statusOwner(*k), until)
+		w.Printf(
+			"Run `hutong province publish` to put this into force. That reverts all changes that the key signed from that position on.\n",
+		)
+		w.Printf(
+			"Credentials that they revoked or suspended are then in doubt. Their authority settles them with `hutong issuer show` and another key.\n",
+		)
 	})
 }
 
@@ -170,5 +200,6 @@ func nextPosition(ctx context.Context, node string, code trust.Province) (uint64
 			return p.Log.Next, nil
 		}
 	}
-	return 0, fmt.Errorf("asking %s for the log's next position: it is a node of %s and does not keep the log of %s", node, state.Province, code)
+	return 0, fmt.Errorf("asking %s for the log's next position: it is a node of %s and does not keep the log of %s",
+		node, state.Province, code)
 }

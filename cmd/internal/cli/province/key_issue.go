@@ -14,37 +14,59 @@ import (
 )
 
 func keyIssue() *cobra.Command {
-	c := cli.Command("issue --name NAME --out PAIR.pem", cobra.NoArgs, "Issue or renew the TLCP certificate pair of a client, or of a server such as the licence store")
+	c := cli.Command(
+		"issue --name NAME --out PAIR.pem",
+		cobra.NoArgs,
+		"Issue or renew the TLCP certificate pair of a client, or of a server such as the licence store",
+	)
 	name := c.Flags().String("name", "", "common name of the pair")
 	hosts := c.Flags().StringSlice("host", nil, "name or IP address of a server; without it the pair is for a client")
 	out := c.Flags().String("out", "", "file of the pair; its two keys are stored beside it")
-	owner := c.Flags().String("owner-passphrase-file", "", "file with the passphrase for the pair's keys (default: protect them like the province's keys)")
+	owner := c.Flags().String(
+		"owner-passphrase-file",
+		"",
+		"file with the passphrase for the pair's keys (default: protect them like the province's keys)",
+	)
 	request := c.Flags().String("request", "", "certify the keys in this request, and create none")
 	cli.Require(c, "name", "out")
 	c.MarkFlagsMutuallyExclusive("request", "owner-passphrase-file")
-	return cli.ProvinceDir.WithKeys(cli.Changes(c), func(p *province.Province, protector keyfile.Protector, _ []string) error {
-		want := province.Pair{File: *out, Name: *name, Hosts: *hosts, Protector: protector}
-		if *request != "" {
-			return issueOnRequest(c, p.TLCP(), want, *request, protector)
-		}
-		if *owner != "" {
-			passphrase, err := keyfile.Passphrase(*owner)
+	return cli.ProvinceDir.WithKeys(
+		cli.Changes(c),
+		func(p *province.Province, protector keyfile.Protector, _ []string) error {
+			want := province.Pair{File: *out, Name: *name, Hosts: *hosts, Protector: protector}
+			if *request != "" {
+				return issueOnRequest(c, p.TLCP(), want, *request, protector)
+			}
+			if *owner != "" {
+				passphrase, err := keyfile.Passphrase(*owner)
+				if err != nil {
+					return err
+				}
+				want.Protector = keyfile.Under(string(passphrase))
+			}
+			pair, err := p.TLCP().Issue(want, protector, time.Now())
 			if err != nil {
 				return err
 			}
-			want.Protector = keyfile.Under(string(passphrase))
-		}
-		pair, err := p.TLCP().Issue(want, protector, time.Now())
-		if err != nil {
-			return err
-		}
-		return cli.Emit(c, map[string][]string{"written": {pair.Certificate, pair.SignKey, pair.EncryptKey}}, func(w i18n.Printer) {
-			w.Printf("the pair in %s has the keys %s and %s, and the CA %s\n", pair.Certificate, pair.SignKey, pair.EncryptKey, pair.CA)
-		})
-	})
+			return cli.Emit(
+				c,
+				map[string][]string{"written": {pair.Certificate, pair.SignKey, pair.EncryptKey}},
+				func(w i18n.Printer) {
+					w.Printf("the pair in %s has the keys %s and %s, and the CA %s\n",
+						pair.Certificate, pair.SignKey, pair.EncryptKey, pair.CA)
+				},
+			)
+		},
+	)
 }
 
-func issueOnRequest(c *cobra.Command, t province.TLCP, want province.Pair, file string, protector keyfile.Protector) error {
+func issueOnRequest(
+	c *cobra.Command,
+	t province.TLCP,
+	want province.Pair,
+	file string,
+	protector keyfile.Protector,
+) error {
 	request, err := keydir.Parse(file, tlcpcert.ParseRequest)
 	if err != nil {
 		return err

@@ -31,7 +31,14 @@ var stateWords = map[string]phrase.Text{
 }
 
 func statusKeyEntry(k province.StatusKey) keyEntry {
-	e := keyEntry{Kind: province.StatusKind, ID: k.Key.ID().String(), State: "open", Owner: k.Anchor, From: k.From, Until: k.Until}
+	e := keyEntry{
+		Kind:  province.StatusKind,
+		ID:    k.Key.ID().String(),
+		State: "open",
+		Owner: k.Anchor,
+		From:  k.From,
+		Until: k.Until,
+	}
 	if k.Until != nil {
 		e.State = "closed"
 	}
@@ -61,7 +68,13 @@ func keysOf(p *province.Province) (all []keyEntry) {
 		if k.Kind == province.OperatorKey {
 			operator[k.ID.String()] = k.File
 		} else {
-			all = append(all, keyEntry{Kind: k.Kind, ID: k.ID.String(), State: p.KeyState(k), Owner: k.Mirror, File: k.File})
+			all = append(all, keyEntry{
+				Kind:  k.Kind,
+				ID:    k.ID.String(),
+				State: p.KeyState(k),
+				Owner: k.Mirror,
+				File:  k.File,
+			})
 		}
 	}
 	for _, k := range p.List.Draft.StatusKeys() {

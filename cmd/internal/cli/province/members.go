@@ -17,7 +17,9 @@ import (
 )
 
 // errNoCluster is returned when no node with a leader answers, so that only the key directory can change.
-var errNoCluster = errors.New("no node of the cluster answers with a leader; check them with `hutong doctor`, then repeat the command")
+var errNoCluster = errors.New(
+	"no node of the cluster answers with a leader; check them with `hutong doctor`, then repeat the command",
+)
 
 // members changes the members of a running cluster through one of its nodes. Each change can be repeated.
 type members struct {
@@ -58,9 +60,12 @@ func clusterFlags(c *cobra.Command) clusterCall {
 			}
 			if err != nil {
 				cli.Stderr(c).Printf("warning: %s\n", cli.Stderr(c).Message(cli.Message(err)))
-			} else if leader := slices.IndexFunc(current, func(n api.ClusterNode) bool { return n.Leader }); leader >= 0 {
+			} else if leader := slices.IndexFunc(current, func(n api.ClusterNode) bool {
+				return n.Leader
+			}); leader >= 0 {
 				if !strings.HasPrefix(current[leader].ID, string(own)) {
-					return trust.Refuse(trust.UnknownProvince, "%s is not a node of %s; name one with --node", address, own)
+					return trust.Refuse(trust.UnknownProvince, "%s is not a node of %s; name one with --node",
+						address, own)
 				}
 				cli.SayNode(c, address)
 				return change(&members{c, n, token, current})
@@ -86,7 +91,9 @@ func (m *members) join(in api.Join) error {
 	if err != nil {
 		return err
 	}
-	_, err = client.WhileBusy(m.c.Context(), func() ([]api.ClusterNode, error) { return m.client.Join(m.c.Context(), token.Token, in) })
+	_, err = client.WhileBusy(m.c.Context(), func() ([]api.ClusterNode, error) {
+		return m.client.Join(m.c.Context(), token.Token, in)
+	})
 	return err
 }
 

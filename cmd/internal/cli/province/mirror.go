@@ -29,8 +29,18 @@ type mirrorOptions struct {
 func mirrorFlags(c *cobra.Command) *mirrorOptions {
 	o := new(mirrorOptions)
 	c.Flags().BoolVar(&o.wanted, "mirror", false, "admit or change a mirror, which holds no key of the province")
-	c.Flags().StringVar(&o.region, "region", "", "GB/T 2260 code of the mirror's city, such as 320500 (default: the province's)")
-	c.Flags().BoolVar(&o.subjectKeys, "subject-keys", false, "let it hold the subject keys of all provinces, which OFD and PDF files need; a thief could then test identifiers against the status logs")
+	c.Flags().StringVar(
+		&o.region,
+		"region",
+		"",
+		"GB/T 2260 code of the mirror's city, such as 320500 (default: the province's)",
+	)
+	c.Flags().BoolVar(
+		&o.subjectKeys,
+		"subject-keys",
+		false,
+		"let it hold the subject keys of all provinces, which OFD and PDF files need; a thief could then test identifiers against the status logs",
+	)
 	return o
 }
 
@@ -43,7 +53,9 @@ func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, protector ke
 	if c.Flags().Changed("subject-keys") {
 		who.SubjectKeys = o.subjectKeys
 	} else if in, ok := c.InOrStdin().(*os.File); ok && who.Name == "" && term.IsTerminal(int(in.Fd())) {
-		cli.Stderr(c).Printf("To judge OFD and PDF files, a mirror needs the subject keys of all provinces. Its thief could then test identifiers against the status logs.\n")
+		cli.Stderr(c).Printf(
+			"To judge OFD and PDF files, a mirror needs the subject keys of all provinces. Its thief could then test identifiers against the status logs.\n",
+		)
 		who.SubjectKeys = cli.Confirm(c, false, "Give the mirror the subject keys?") == nil
 	}
 	who.Name = args[0]
@@ -66,7 +78,9 @@ func (o *mirrorOptions) put(c *cobra.Command, p *province.Province, protector ke
 	return cli.Emit(c, mirrorOutput{who.Name, who.Region, who.Address, who.SubjectKeys, written}, func(w i18n.Printer) {
 		w.Printf("mirror %s is in the draft; the nodes admit it after `hutong province publish`\n", who.Name)
 		if !who.SubjectKeys {
-			w.Printf("It gets no subject keys, which OFD and PDF files need; to change that, repeat the command with --subject-keys.\n")
+			w.Printf(
+				"It gets no subject keys, which OFD and PDF files need; to change that, repeat the command with --subject-keys.\n",
+			)
 		}
 		written.print(w)
 	})

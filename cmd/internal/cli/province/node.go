@@ -18,7 +18,13 @@ import (
 )
 
 func nodeCommand() *cobra.Command {
-	return cli.Group("node", "Add, move and remove the province's nodes and mirrors", nodeAdd(), nodeMove(), nodeRemove())
+	return cli.Group(
+		"node",
+		"Add, move and remove the province's nodes and mirrors",
+		nodeAdd(),
+		nodeMove(),
+		nodeRemove(),
+	)
 }
 
 type nodeOutput struct {
@@ -30,7 +36,11 @@ type nodeOutput struct {
 }
 
 // withOrWithoutKeys runs action like cli.ProvinceDir.WithKeys. If the current directory is no key directory, it runs clusterOnly.
-func withOrWithoutKeys(c *cobra.Command, action func(*province.Province, keyfile.Protector, []string) error, clusterOnly func([]string) (nodeOutput, error)) *cobra.Command {
+func withOrWithoutKeys(
+	c *cobra.Command,
+	action func(*province.Province, keyfile.Protector, []string) error,
+	clusterOnly func([]string) (nodeOutput, error),
+) *cobra.Command {
 	withKeys := cli.ProvinceDir.WithKeys(cli.Changes(c), action).RunE
 	return cli.Does(c, func(args []string) error {
 		if c.Flags().Changed("dir") || province.Exists(".") {
@@ -41,7 +51,12 @@ func withOrWithoutKeys(c *cobra.Command, action func(*province.Province, keyfile
 			return err
 		}
 		out.Cluster = true
-		return cli.Emitf(c, out, "The cluster has the change of %s. There is no key directory here; if you have not yet, run this command there too.\n", out.Node)
+		return cli.Emitf(
+			c,
+			out,
+			"The cluster has the change of %s. There is no key directory here; if you have not yet, run this command there too.\n",
+			out.Node,
+		)
 	})
 }
 
@@ -64,19 +79,31 @@ func (out *nodeOutput) emit(c *cobra.Command, print func(i18n.Printer)) error {
 
 func (out *nodeOutput) printRemaining(w i18n.Printer, command string) {
 	if !out.Cluster {
-		w.Printf("Only the key directory has changed: no leader of the cluster answers. When one does, run this here or with the operator's profile:\n  %s\n", command)
+		w.Printf(
+			"Only the key directory has changed: no leader of the cluster answers. When one does, run this here or with the operator's profile:\n  %s\n",
+			command,
+		)
 	}
 }
 
 func addressFlags(c *cobra.Command, a *province.Addresses) (base *int) {
 	c.Flags().StringVar(&a.Listen, "listen", "", "IP address to listen on if it differs from HOST")
-	c.Flags().StringVar(&a.ClusterHost, "cluster-host", "", "the node's host in the cluster's private network, if it differs from HOST")
+	c.Flags().StringVar(
+		&a.ClusterHost,
+		"cluster-host",
+		"",
+		"the node's host in the cluster's private network, if it differs from HOST",
+	)
 	return c.Flags().Int("base-port", 0, "as for hutong province init (default: the present ports)")
 }
 
 func nodeAdd() *cobra.Command {
 	var wish province.Addresses
-	c := cli.Command("add HOST | NAME [URL] --mirror", cobra.RangeArgs(1, 2), "Add a node to the running cluster, or admit a mirror; write its bundle")
+	c := cli.Command(
+		"add HOST | NAME [URL] --mirror",
+		cobra.RangeArgs(1, 2),
+		"Add a node to the running cluster, or admit a mirror; write its bundle",
+	)
 	c.Long = `Creates the keys and the bundle of a node, and adds it to the running cluster as a non-voter. Install it afterwards. The cluster
 promotes it once it has caught up. Away from the key directory, hutong province node add ID HOST:PORT does the cluster's part.
 
@@ -84,7 +111,11 @@ Every node holds the key that signs for the province. To verify in a city withou
 clients reach the mirror; without one it serves only its own machine. Repeat the command to change a mirror.`
 	base := addressFlags(c, &wish)
 	mirror := mirrorFlags(c)
-	readOnly := c.Flags().Bool("read-only", false, "never promote the node automatically; it only replicates and verifies")
+	readOnly := c.Flags().Bool(
+		"read-only",
+		false,
+		"never promote the node automatically; it only replicates and verifies",
+	)
 	for _, name := range []string{"read-only", "listen", "cluster-host", "base-port"} {
 		c.MarkFlagsMutuallyExclusive("mirror", name)
 	}
@@ -101,7 +132,9 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 		if out.Bundles, err = pack(c, p, protector, nil); err != nil {
 			return err
 		}
-		err = out.reached(inCluster(p.Code, func(m *members) error { return m.join(api.Join{ID: n.ID, Address: n.Member(), ReadOnly: *readOnly}) }))
+		err = out.reached(inCluster(p.Code, func(m *members) error {
+			return m.join(api.Join{ID: n.ID, Address: n.Member(), ReadOnly: *readOnly})
+		}))
 		if out.Cluster {
 			err = p.Joined(n.ID)
 		}
@@ -111,12 +144,19 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 		return out.emit(c, func(w i18n.Printer) {
 			w.Printf("node %s at %s, peer\n  %s\n", n.ID, p.URL(n), n.Peer)
 			out.Bundles.print(w)
-			out.printRemaining(w, "hutong province node add "+n.ID+" "+n.Member()+map[bool]string{true: " --read-only"}[*readOnly])
-			w.Printf("Run `hutong province publish`; other provinces admit the node once a published trust list names it.\n")
+			out.printRemaining(
+				w,
+				"hutong province node add "+n.ID+" "+n.Member()+map[bool]string{true: " --read-only"}[*readOnly],
+			)
+			w.Printf(
+				"Run `hutong province publish`; other provinces admit the node once a published trust list names it.\n",
+			)
 		})
 	}, func(args []string) (nodeOutput, error) {
 		if mirror.wanted || len(args) != 2 || config.CheckAddress(args[1]) != nil {
-			return nodeOutput{}, errors.New("there is no key directory here; change to it or pass --dir, or give the cluster's part as `hutong province node add ID HOST:PORT`")
+			return nodeOutput{}, errors.New(
+				"there is no key directory here; change to it or pass --dir, or give the cluster's part as `hutong province node add ID HOST:PORT`",
+			)
 		}
 		in := api.Join{ID: args[0], Address: args[1], ReadOnly: *readOnly}
 		return nodeOutput{Node: in.ID, Address: in.Address}, inCluster("", func(m *members) error { return m.join(in) })
@@ -124,9 +164,18 @@ clients reach the mirror; without one it serves only its own machine. Repeat the
 }
 
 // addNode returns the node that args name, and creates it unless an earlier command has.
-func addNode(c *cobra.Command, p *province.Province, protector keyfile.Protector, args []string, wish province.Addresses, base int) (province.Node, error) {
+func addNode(
+	c *cobra.Command,
+	p *province.Province,
+	protector keyfile.Protector,
+	args []string,
+	wish province.Addresses,
+	base int,
+) (province.Node, error) {
 	n, added, err := p.Added(args[0], base)
-	if (len(args) == 2 && (!added || args[1] != n.Member())) || c.Flags().Changed("region") || c.Flags().Changed("subject-keys") {
+	if (len(args) == 2 && (!added || args[1] != n.Member())) ||
+		c.Flags().Changed("region") ||
+		c.Flags().Changed("subject-keys") {
 		return n, errors.New("a node needs only its host; for a mirror, add --mirror")
 	}
 	if err != nil || added {
@@ -146,7 +195,11 @@ func addNode(c *cobra.Command, p *province.Province, protector keyfile.Protector
 
 func nodeMove() *cobra.Command {
 	var to province.Addresses
-	c := cli.Command("move NODE HOST", cobra.ExactArgs(2), "Give a node another address, in the cluster, the bundles and the next lists")
+	c := cli.Command(
+		"move NODE HOST",
+		cobra.ExactArgs(2),
+		"Give a node another address, in the cluster, the bundles and the next lists",
+	)
 	c.Long = `Stop the node, run this command, and install the node's bundle at the new address. If so many nodes have moved that there is
 no leader, run it for each and install all bundles; the cluster then records the addresses automatically.
 Away from the key directory it does the cluster's part, and HOST may have a port.`
@@ -198,7 +251,15 @@ Away from the key directory it does the cluster's part, and HOST may have a port
 	})
 }
 
-func moveNode(c *cobra.Command, p *province.Province, protector keyfile.Protector, n province.Node, host string, to province.Addresses, base int) (province.Node, trust.Digest, error) {
+func moveNode(
+	c *cobra.Command,
+	p *province.Province,
+	protector keyfile.Protector,
+	n province.Node,
+	host string,
+	to province.Addresses,
+	base int,
+) (province.Node, trust.Digest, error) {
 	to.Host = host
 	if !c.Flags().Changed("cluster-host") {
 		to.ClusterHost = n.ClusterHost
@@ -217,11 +278,20 @@ func moveNode(c *cobra.Command, p *province.Province, protector keyfile.Protecto
 
 func nodeRemove() *cobra.Command {
 	var in api.MemberChange
-	c := cli.Command("remove NAME", cobra.ExactArgs(1), "Remove a node permanently from the cluster and the next lists, or remove a mirror")
+	c := cli.Command(
+		"remove NAME",
+		cobra.ExactArgs(1),
+		"Remove a node permanently from the cluster and the next lists, or remove a mirror",
+	)
 	c.Long = `Removes a node from the running cluster, the bundles and the next lists. Its id cannot be used again. Away from the key directory
 it does the cluster's part. A mirror loses its token at once, and deletes its subject keys.`
 	c.Flags().BoolVar(&in.Force, "force", false, "even if no majority is reachable afterwards")
-	c.Flags().BoolVar(&in.LoseRecords, "lose-records", false, "even if the node has records of use that exist nowhere else, or does not respond")
+	c.Flags().BoolVar(
+		&in.LoseRecords,
+		"lose-records",
+		false,
+		"even if the node has records of use that exist nowhere else, or does not respond",
+	)
 	inCluster := clusterFlags(c)
 	return withOrWithoutKeys(c, func(p *province.Province, protector keyfile.Protector, args []string) error {
 		if who, _ := p.Mirror(args[0]); who.Name != "" || p.HadMirror(args[0]) {
@@ -244,7 +314,10 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 			return err
 		}
 		return out.emit(c, func(w i18n.Printer) {
-			w.Printf("node %s is removed; run `hutong province publish`, so that the trust list no longer names its peer\n", n.ID)
+			w.Printf(
+				"node %s is removed; run `hutong province publish`, so that the trust list no longer names its peer\n",
+				n.ID,
+			)
 			out.Bundles.print(w)
 			out.printRemaining(w, "hutong province node remove "+n.ID)
 			printRequest(w, out.Request)
@@ -258,8 +331,13 @@ it does the cluster's part. A mirror loses its token at once, and deletes its su
 // printRequest prints the next step after a change of peers.
 func printRequest(w i18n.Printer, request trust.Digest) {
 	if request.IsZero() {
-		w.Printf("The national list names the old peer until a new request is admitted; the keys to sign one are not here.\n")
+		w.Printf(
+			"The national list names the old peer until a new request is admitted; the keys to sign one are not here.\n",
+		)
 		return
 	}
-	w.Printf("A new request, digest\n  %s\nnames the current peers; ask the coordinator to admit it with the next national list.\n", request)
+	w.Printf(
+		"A new request, digest\n  %s\nnames the current peers; ask the coordinator to admit it with the next national list.\n",
+		request,
+	)
 }

@@ -21,16 +21,25 @@ import (
 type bundles []province.Packed
 
 // pack writes the bundles that are due, and those that again selects. Before the province has joined there are none.
-func pack(c *cobra.Command, p *province.Province, protector keyfile.Protector, again func(name string) bool) (bundles, error) {
+func pack(
+	c *cobra.Command,
+	p *province.Province,
+	protector keyfile.Protector,
+	again func(name string) bool,
+) (bundles, error) {
 	if p.National == nil && again == nil {
 		return bundles{}, nil
 	}
 	written, err := p.Pack(protector, time.Now(), again)
 	if err != nil && again == nil {
-		return nil, fmt.Errorf("the change is stored, but the bundles are not written; correct this, then run `hutong province pack`: %w", err)
+		return nil, fmt.Errorf(
+			"the change is stored, but the bundles are not written; correct this, then run `hutong province pack`: %w",
+			err,
+		)
 	}
 	for _, section := range p.UnusedSettings() {
-		cli.Stderr(c).Printf("warning: %s has settings for %q, which is neither a node nor a mirror\n", province.SettingsFile, section)
+		cli.Stderr(c).Printf("warning: %s has settings for %q, which is neither a node nor a mirror\n",
+			province.SettingsFile, section)
 	}
 	if len(written) > 0 && again == nil && p.Placement.Kubernetes != "" {
 		cli.Stderr(c).Printf("For Kubernetes, write %s anew with `hutong province pack`.\n", province.SecretsFile)
@@ -55,7 +64,11 @@ func (r *report) checkBundles(p *province.Province) {
 	stale, err := p.StaleBundles()
 	r.failed(err)
 	if len(stale) > 0 {
-		r.lacks(exitNotYet, "the draft changes the node.yaml of %s; run `hutong province pack`, and `hutong node install BUNDLE` on each of these machines", strings.Join(stale, ", "))
+		r.lacks(
+			exitNotYet,
+			"the draft changes the node.yaml of %s; run `hutong province pack`, and `hutong node install BUNDLE` on each of these machines",
+			strings.Join(stale, ", "),
+		)
 	}
 }
 
@@ -79,10 +92,14 @@ func (all bundles) print(w i18n.Printer) {
 		}
 	}
 	if i := slices.IndexFunc(all, func(b province.Packed) bool { return b.Changed }); i >= 0 {
-		i = max(i, slices.IndexFunc(all, func(b province.Packed) bool { return b.First && b.Passphrase != "" })) // a new machine is the best example
-		w.Printf("Copy each bundle to its machine and run `hutong node install %s` there, one machine after another.\n", filepath.Base(all[i].File))
+		// a new machine is the best example
+		i = max(i, slices.IndexFunc(all, func(b province.Packed) bool { return b.First && b.Passphrase != "" }))
+		w.Printf("Copy each bundle to its machine and run `hutong node install %s` there, one machine after another.\n",
+			filepath.Base(all[i].File))
 	} else if len(all) > 0 {
-		w.Printf("Their keys and configurations are as in the bundles written last, so a node that has installed those does not need them.\n")
+		w.Printf(
+			"Their keys and configurations are as in the bundles written last, so a node that has installed those does not need them.\n",
+		)
 	}
 }
 
@@ -92,7 +109,11 @@ type packOutput struct {
 }
 
 func provincePack() *cobra.Command {
-	c := cli.Command("pack [NAME]", cobra.MaximumNArgs(1), "Write the bundles again: of all nodes and mirrors, or of one")
+	c := cli.Command(
+		"pack [NAME]",
+		cobra.MaximumNArgs(1),
+		"Write the bundles again: of all nodes and mirrors, or of one",
+	)
 	c.Long = `Writes NAME.tar for each node and mirror, for hutong node install. The list keys, the config key and the keys of CAs stay
 behind, and no secret is in clear. The flags that describe the deployment are remembered; an empty value resets one.
 Files for the nodes, such as store-1.token or oidc.secret, lie beside settings.yaml. Those for one node, such as https.pem and
@@ -109,35 +130,38 @@ https-key.pem from a licensed CA, lie in nodes/NAME.`
 	c.Flag("node-passphrase-file").DefValue = config.PassphraseFile
 	c.Flag("node-key-server").DefValue = config.KeyServerSocket
 	c.MarkFlagsMutuallyExclusive("kubernetes", "cluster-host")
-	return cli.ProvinceDir.WithKeys(c, func(p *province.Province, protector keyfile.Protector, args []string) (err error) {
-		var name string
-		var mirror bool
-		if len(args) > 0 {
-			if name, mirror, err = p.BundleName(args[0]); err != nil {
+	return cli.ProvinceDir.WithKeys(
+		c,
+		func(p *province.Province, protector keyfile.Protector, args []string) (err error) {
+			var name string
+			var mirror bool
+			if len(args) > 0 {
+				if name, mirror, err = p.BundleName(args[0]); err != nil {
+					return err
+				}
+			}
+			if *show {
+				return showPassphrase(c, p, map[bool]string{true: name}[mirror], protector)
+			}
+			cli.SayDir(c, p.Dir())
+			var out packOutput
+			if err = place(c, p); err == nil {
+				out.Bundles, err = pack(c, p, protector, func(n string) bool { return name == "" || n == name })
+			}
+			if err == nil && p.Placement.Kubernetes != "" {
+				out.Secrets, err = p.WriteSecrets()
+			}
+			if err != nil {
 				return err
 			}
-		}
-		if *show {
-			return showPassphrase(c, p, map[bool]string{true: name}[mirror], protector)
-		}
-		cli.SayDir(c, p.Dir())
-		var out packOutput
-		if err = place(c, p); err == nil {
-			out.Bundles, err = pack(c, p, protector, func(n string) bool { return name == "" || n == name })
-		}
-		if err == nil && p.Placement.Kubernetes != "" {
-			out.Secrets, err = p.WriteSecrets()
-		}
-		if err != nil {
-			return err
-		}
-		return cli.Emit(c, out, func(w i18n.Printer) {
-			out.Bundles.print(w)
-			if out.Secrets != "" {
-				w.Printf("wrote %s\n", out.Secrets)
-			}
-		})
-	})
+			return cli.Emit(c, out, func(w i18n.Printer) {
+				out.Bundles.print(w)
+				if out.Secrets != "" {
+					w.Printf("wrote %s\n", out.Secrets)
+				}
+			})
+		},
+	)
 }
 
 // place adds the flags that the user gave to the remembered placement.

@@ -39,15 +39,42 @@ type publication struct {
 }
 
 func provincePublish() *cobra.Command {
-	c := cli.Command("publish [FILE] [--out FILE]", cobra.MaximumNArgs(1),
-		"Show what the draft changes, sign it and send it, or renew the trust list; exit code 0 only if all is in force, 2 if a step remains")
-	b := &publication{c: c, sign: cli.AddSignFlags(c, true), protector: sync.OnceValues(func() (keyfile.Protector, error) { return cli.ReadProtector(c) })}
+	c := cli.Command(
+		"publish [FILE] [--out FILE]",
+		cobra.MaximumNArgs(1),
+		"Show what the draft changes, sign it and send it, or renew the trust list; exit code 0 only if all is in force, 2 if a step remains",
+	)
+	b := &publication{
+		c:         c,
+		sign:      cli.AddSignFlags(c, true),
+		protector: sync.OnceValues(func() (keyfile.Protector, error) { return cli.ReadProtector(c) }),
+	}
 	c.Flag("key").Usage = "file of the list key to sign with (default: those in the key directory that the passphrase opens)"
 	c.Flags().BoolVar(&b.sign.All, "all", false, "show every change, with each new certificate, instead of a summary")
-	c.Flags().StringVar(&b.out, "out", "", "use no network, and write the signed documents to this file for hutong province publish FILE")
-	c.Flags().BoolVar(&b.settingsOnly, "settings-only", false, "sign access and settings, even if they are unchanged, and no trust list")
-	c.Flags().BoolVar(&b.overwrite, "overwrite-settings", false, "replace the nodes' access and settings even if another copy of the key directory has published newer ones")
-	c.Flags().BoolVar(&b.beforeInstall, "before-install", false, "publish a new subject or encryption key although a node lacks its bundle")
+	c.Flags().StringVar(
+		&b.out,
+		"out",
+		"",
+		"use no network, and write the signed documents to this file for hutong province publish FILE",
+	)
+	c.Flags().BoolVar(
+		&b.settingsOnly,
+		"settings-only",
+		false,
+		"sign access and settings, even if they are unchanged, and no trust list",
+	)
+	c.Flags().BoolVar(
+		&b.overwrite,
+		"overwrite-settings",
+		false,
+		"replace the nodes' access and settings even if another copy of the key directory has published newer ones",
+	)
+	c.Flags().BoolVar(
+		&b.beforeInstall,
+		"before-install",
+		false,
+		"publish a new subject or encryption key although a node lacks its bundle",
+	)
 	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
 	flags := addNodeFlags(c)
 	flags.addWait(c)
@@ -82,7 +109,10 @@ func (b *publication) connect(flags *nodeFlags, code trust.Province) (err error)
 	b.nodes.close()
 	b.compare(b.nodes, b.docs)
 	if b.p != nil {
-		b.lacks(cli.ExitCouldNotRun, "nothing was signed; on a machine without a network, use `hutong province publish --out FILE`")
+		b.lacks(
+			cli.ExitCouldNotRun,
+			"nothing was signed; on a machine without a network, use `hutong province publish --out FILE`",
+		)
 	}
 	return b.finish(b.c, b.docs)
 }
@@ -126,8 +156,12 @@ func (b *publication) confirm() error {
 }
 
 func errBehindList(inForce *list.Document) error {
-	return trust.Refuse(trust.Rollback, "the nodes have trust list %d (%s), which this key directory did not publish; use the directory that did, or take it over with `hutong province discard --restore`",
-		inForce.Number, inForce.Digest.Short())
+	return trust.Refuse(
+		trust.Rollback,
+		"the nodes have trust list %d (%s), which this key directory did not publish; use the directory that did, or take it over with `hutong province discard --restore`",
+		inForce.Number,
+		inForce.Digest.Short(),
+	)
 }
 
 // A declined error ends a publication: the signer did not confirm.
@@ -140,7 +174,9 @@ func (b *publication) step(run func() error) error {
 	if no, is := errors.AsType[declined](err); is && len(b.Changes)+len(b.Problems) == 0 {
 		return no.error
 	} else if is {
-		err = errors.New("a signature was not confirmed; run `hutong province publish` again, at a terminal or with --yes")
+		err = errors.New(
+			"a signature was not confirmed; run `hutong province publish` again, at a terminal or with --yes",
+		)
 	}
 	b.failed(err)
 	return b.c.Context().Err()
@@ -181,13 +217,21 @@ func (b *publication) publishSettings() error {
 			cli.Hanging(w, 0, "! The cluster was restored: %s.", phrase.Message(api.RestoredAccess(restored)))
 		}
 		if !restored.IsZero() || inForce > 0 { // the changes above are not those against what was in force
-			cli.Hanging(w, 0, "! Removals that were made without this key directory may be lost. These entries will be in force; repeat `hutong province access remove` where needed:")
+			cli.Hanging(
+				w,
+				0,
+				"! Removals that were made without this key directory may be lost. These entries will be in force; repeat `hutong province access remove` where needed:",
+			)
 			for _, e := range draft.Access {
 				w.Printf("  %s\n", province.DescribeAccess(e))
 			}
 		}
 		if !slices.ContainsFunc(draft.Access, access.Principal.Operator) {
-			cli.Hanging(w, 0, "! No operator has access. Run `hutong province access add NAME --operator --out hutong.profile`.")
+			cli.Hanging(
+				w,
+				0,
+				"! No operator has access. Run `hutong province access add NAME --operator --out hutong.profile`.",
+			)
 		}
 		protector, err := b.protector()
 		if err != nil {
@@ -207,8 +251,12 @@ func (b *publication) publishSettings() error {
 }
 
 func errBehindSettings(ahead *target) error {
-	return trust.Refuse(trust.Rollback, "%s has province settings %d, which this key directory did not publish; use the directory that did, or take them over with `hutong province discard --restore`",
-		ahead.address, ahead.settings().InForce.Number)
+	return trust.Refuse(
+		trust.Rollback,
+		"%s has province settings %d, which this key directory did not publish; use the directory that did, or take them over with `hutong province discard --restore`",
+		ahead.address,
+		ahead.settings().InForce.Number,
+	)
 }
 
 // dropRemoved deletes from the draft what operators have removed at the nodes. If it cannot read that, checkRemovals reports it later.
@@ -217,9 +265,12 @@ func (b *publication) dropRemoved() error {
 		if t.settings().InForce.Removals.IsZero() {
 			continue
 		}
-		there, err := withToken(b.nodes, func(token string) (api.Settings, error) { return t.Settings(b.c.Context(), token) })
+		there, err := withToken(b.nodes, func(token string) (api.Settings, error) {
+			return t.Settings(b.c.Context(), token)
+		})
 		if err != nil {
-			cli.Stderr(b.c).Printf("warning: cannot read which entries were removed at %s: %s\n", t.address, explain(err))
+			cli.Stderr(b.c).Printf("warning: cannot read which entries were removed at %s: %s\n",
+				t.address, explain(err))
 			return nil
 		}
 		dropped, err := b.p.DropRemoved(there.Removals)
@@ -243,7 +294,10 @@ func (b *publication) publishList() error {
 	changed := !l.IsDraft(b.docs.list)
 	if b.settingsOnly {
 		if changed {
-			b.lacks(exitNotYet, "the draft of the trust list has changes; run `hutong province publish` without --settings-only")
+			b.lacks(
+				exitNotYet,
+				"the draft of the trust list has changes; run `hutong province publish` without --settings-only",
+			)
 		}
 		return nil
 	}
@@ -262,7 +316,10 @@ func (b *publication) publishList() error {
 	preview.Warnings = append(preview.Warnings, b.installWarnings(l.Last(), d)...)
 	if pending != nil && pending.Digest != d.Digest {
 		preview.Warnings = append(preview.Warnings,
-			phrase.New("this replaces trust list %d (%s), which lacks signatures and is outdated; its signers sign again", pending.Number, pending.Digest.Short()))
+			phrase.New(
+				"this replaces trust list %d (%s), which lacks signatures and is outdated; its signers sign again",
+				pending.Number, pending.Digest.Short(),
+			))
 	}
 	if err := b.approve(preview); err != nil {
 		return err
@@ -280,8 +337,13 @@ func (b *publication) publishList() error {
 		return b.deliverList()
 	}
 	if b.out == "" {
-		b.lacks(exitNotYet, "trust list %d has %d of %d signatures; the next officer runs `hutong province publish`, with --key FILE or their own passphrase",
-			d.Number, progress.Signatures, progress.Threshold)
+		b.lacks(
+			exitNotYet,
+			"trust list %d has %d of %d signatures; the next officer runs `hutong province publish`, with --key FILE or their own passphrase",
+			d.Number,
+			progress.Signatures,
+			progress.Threshold,
+		)
 	}
 	return nil
 }
@@ -359,9 +421,16 @@ func (b *publication) deliverList() error {
 	case err == nil:
 		return l.Confirmed(d)
 	case cli.ExitCode(err) != cli.ExitRefused:
-		return fmt.Errorf("sending trust list %d: %w; run `hutong province publish` again when a majority of the nodes runs", d.Number, err)
+		return fmt.Errorf(
+			"sending trust list %d: %w; run `hutong province publish` again when a majority of the nodes runs",
+			d.Number, err,
+		)
 	case fresh:
-		return fmt.Errorf("sending trust list %d: %w; if no node has ever accepted it, drop it with `hutong province discard --never-published`", d.Number, err)
+		return fmt.Errorf(
+			"sending trust list %d: %w; if no node has ever accepted it, drop it with `hutong province discard --never-published`",
+			d.Number,
+			err,
+		)
 	default: // a new list may mend this
 		cli.Stderr(b.c).Printf("warning: the nodes refuse trust list %d: %s\n", d.Number, explain(err))
 		return nil

@@ -125,7 +125,12 @@ func TestPublishAsksForThePassphraseFirst(t *testing.T) {
 }
 
 func TestUnknownTypeAdvisesJoin(t *testing.T) {
-	newCluster(t, 1).run(3, "anchor import --dir sh police/issuer.json --type 机动车驾驶证", "no credential type is named", "`hutong province join`")
+	newCluster(t, 1).run(
+		3,
+		"anchor import --dir sh police/issuer.json --type 机动车驾驶证",
+		"no credential type is named",
+		"`hutong province join`",
+	)
 }
 
 func TestPublishFromAnOldCopy(t *testing.T) {
@@ -141,7 +146,11 @@ func TestPublishFromAnOldCopy(t *testing.T) {
 	}
 	f.run(0, addWang)
 	f.run(0, publish)
-	f.run(1, "publish --dir old --yes --settings-only", "has province settings 2, which this key directory did not publish")
+	f.run(
+		1,
+		"publish --dir old --yes --settings-only",
+		"has province settings 2, which this key directory did not publish",
+	)
 	f.run(3, "publish --dir old --settings-only --overwrite-settings", "These entries will be in force")
 	f.run(0, withdraw)
 	f.run(0, publish)

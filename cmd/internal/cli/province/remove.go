@@ -32,8 +32,11 @@ type removal struct {
 }
 
 func provinceAccessRemove() *cobra.Command {
-	c := cli.Command("remove NAME|DIGEST", cobra.ExactArgs(1),
-		"Take away all tokens and certificates of a name, or one by its digest, at once at all nodes; needs no key and no key directory")
+	c := cli.Command(
+		"remove NAME|DIGEST",
+		cobra.ExactArgs(1),
+		"Take away all tokens and certificates of a name, or one by its digest, at once at all nodes; needs no key and no key directory",
+	)
 	withDirOrProfile(c, func(p *province.Province, flags *nodeFlags, args []string) error {
 		r := &removal{c: c, what: args[0]}
 		if p == nil {
@@ -44,7 +47,11 @@ func provinceAccessRemove() *cobra.Command {
 			// The nodes come first: neither a locked nor a faulty draft may keep a stolen token in force.
 			if last, err := p.LastSettings(); last != nil || err != nil {
 				if err := r.atNodes(p, flags); err != nil {
-					r.report.lacks(cli.ExitCode(err), "%s; `hutong province publish` also takes it away, and needs no token", explain(err))
+					r.report.lacks(
+						cli.ExitCode(err),
+						"%s; `hutong province publish` also takes it away, and needs no token",
+						explain(err),
+					)
 				}
 			}
 			cli.SayDir(c, p.Dir())
@@ -71,11 +78,19 @@ func (r *removal) inDraft(p *province.Province) error {
 		return err
 	}
 	r.Removed = max(r.Removed, n)
-	r.lockout = r.lockout || !slices.ContainsFunc(all, func(e access.Principal) bool { return e.Operator() && !r.matches(e) })
+	r.lockout = r.lockout ||
+		!slices.ContainsFunc(all, func(e access.Principal) bool { return e.Operator() && !r.matches(e) })
 	cli.PreviewWriter(r.c).Printf("entries removed from the draft: %d\n", n)
 	last, err := p.LastSettings()
-	if err == nil && last != nil && len(r.stamps)+len(r.report.Problems) == 0 && slices.ContainsFunc(last.Access, r.matches) {
-		r.report.lacks(exitNotYet, "province settings %d list it, and are signed but not yet at the nodes; replace them with `hutong province publish`", last.Number)
+	if err == nil &&
+		last != nil &&
+		len(r.stamps)+len(r.report.Problems) == 0 &&
+		slices.ContainsFunc(last.Access, r.matches) {
+		r.report.lacks(
+			exitNotYet,
+			"province settings %d list it, and are signed but not yet at the nodes; replace them with `hutong province publish`",
+			last.Number,
+		)
 	}
 	return err
 }
@@ -98,7 +113,9 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 		if t.err == nil {
 			ctx, cancel := context.WithTimeout(r.c.Context(), max(flags.wait, defaultWait))
 			defer cancel()
-			answers[slices.Index(nodes.all, t)], t.refusal = client.WhileBusy(ctx, func() (api.Removed, error) { return t.RemoveAccess(ctx, token, r.what) })
+			answers[slices.Index(nodes.all, t)], t.refusal = client.WhileBusy(ctx, func() (api.Removed, error) {
+				return t.RemoveAccess(ctx, token, r.what)
+			})
 		}
 	})
 	own := sm3.Sum([]byte(token)).String()
@@ -112,8 +129,11 @@ func (r *removal) atNodes(p *province.Province, flags *nodeFlags) error {
 	// A node may reject the request because the removal of the caller's own token has reached it first. Its state then confirms it.
 	if len(r.stamps) > 0 {
 		nodes.until(pollInterval, func() bool {
-			return nodes.survey() != nil || (!slices.ContainsFunc(nodes.reached(), func(t *target) bool { return !r.confirmedBy(t) }) &&
-				!slices.ContainsFunc(nodes.peers(), func(p api.SettingsPeer) bool { return !p.Mirror && !p.LastContact.IsZero() && !r.has(p.Has) }))
+			return nodes.survey() != nil ||
+				(!slices.ContainsFunc(nodes.reached(), func(t *target) bool { return !r.confirmedBy(t) }) &&
+					!slices.ContainsFunc(nodes.peers(), func(p api.SettingsPeer) bool {
+						return !p.Mirror && !p.LastContact.IsZero() && !r.has(p.Has)
+					}))
 		})
 	}
 	r.compare(nodes, p != nil)
@@ -125,7 +145,8 @@ func (r *removal) has(stamp api.SettingsStamp) bool { return slices.ContainsFunc
 // confirmedBy reports whether t refuses the entries. That includes a node that never had them.
 func (r *removal) confirmedBy(t *target) bool {
 	problem, _ := errors.AsType[*client.ProblemError](t.refusal)
-	return t.err == nil && (t.refusal == nil || (problem != nil && problem.Status == http.StatusNotFound) || r.has(t.settings().InForce))
+	return t.err == nil &&
+		(t.refusal == nil || (problem != nil && problem.Status == http.StatusNotFound) || r.has(t.settings().InForce))
 }
 
 func (r *removal) compare(nodes *targets, inDir bool) {
@@ -165,7 +186,11 @@ func (r *removal) finish() error {
 	err := cli.Emit(r.c, r, func(w i18n.Printer) {
 		r.report.printNodes(w)
 		if r.lockout {
-			cli.Indented(w, 0, "That was an operator's access that you need. In the key directory, run `hutong province access add NAME --operator --out hutong.profile` and `hutong province publish`; neither needs a token.")
+			cli.Indented(
+				w,
+				0,
+				"That was an operator's access that you need. In the key directory, run `hutong province access add NAME --operator --out hutong.profile` and `hutong province publish`; neither needs a token.",
+			)
 		}
 	})
 	return cmp.Or(err, r.report.result(r.c))

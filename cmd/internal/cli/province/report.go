@@ -102,7 +102,10 @@ func (s *targets) settle(d documents) {
 	s.until(pollInterval, func() bool {
 		return s.survey() != nil || (!slices.ContainsFunc(s.reached(), func(t *target) bool {
 			return !d.hasList(s, t) || (d.settings != nil && t.refusal == nil && !t.settings().Replicated)
-		}) && !slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool { return !p.Mirror && !p.LastContact.IsZero() && !d.hasSettings(p.Has) }))
+		}) &&
+			!slices.ContainsFunc(s.peers(), func(p api.SettingsPeer) bool {
+				return !p.Mirror && !p.LastContact.IsZero() && !d.hasSettings(p.Has)
+			}))
 	})
 }
 
@@ -110,7 +113,12 @@ func (s *targets) settle(d documents) {
 func (r *report) compare(s *targets, d documents) {
 	for _, t := range s.all {
 		has := t.settings().InForce
-		n := nodeReport{Node: t.address, List: s.own(t).List, Settings: has.Number, Taken: t.err == nil && d.hasList(s, t) && d.hasSettings(has)}
+		n := nodeReport{
+			Node:     t.address,
+			List:     s.own(t).List,
+			Settings: has.Number,
+			Taken:    t.err == nil && d.hasList(s, t) && d.hasSettings(has),
+		}
 		n.text = phrase.New("has trust list %d and province settings %d", n.List, n.Settings)
 		switch {
 		case t.err != nil || (t.refusal != nil && !d.hasSettings(has)):
@@ -119,28 +127,51 @@ func (r *report) compare(s *targets, d documents) {
 			n.text = phrase.New("did not confirm")
 			r.lacks(cli.ExitCode(err), "%s: %s; then run `hutong province publish` again", t.address, explain(err))
 		case !n.Taken:
-			r.lacks(cli.ExitRefused, "%s lacks the newest documents; run `hutong province publish`, and `hutong doctor` if that does not help", t.address)
+			r.lacks(
+				cli.ExitRefused,
+				"%s lacks the newest documents; run `hutong province publish`, and `hutong doctor` if that does not help",
+				t.address,
+			)
 		case d.settings != nil && !t.settings().Replicated:
-			r.lacks(exitNotYet, "%s has the settings, but the cluster has not replicated them; run `hutong doctor`", t.address)
+			r.lacks(exitNotYet, "%s has the settings, but the cluster has not replicated them; run `hutong doctor`",
+				t.address)
 		case !t.settings().Restored.IsZero():
-			r.lacks(exitNotYet, "%s: %s; run `hutong province publish` in the key directory, with --settings-only if it has no network", t.address, phrase.Message(api.RestoredAccess(t.settings().Restored)))
+			r.lacks(
+				exitNotYet,
+				"%s: %s; run `hutong province publish` in the key directory, with --settings-only if it has no network",
+				t.address, phrase.Message(api.RestoredAccess(t.settings().Restored)),
+			)
 		}
 		r.add(n, has)
 	}
 	for _, p := range s.peers() {
-		n := nodeReport{Node: p.Name, Mirror: p.Mirror, Settings: p.Has.Number, Taken: !p.LastContact.IsZero() && d.hasSettings(p.Has)}
+		n := nodeReport{
+			Node:     p.Name,
+			Mirror:   p.Mirror,
+			Settings: p.Has.Number,
+			Taken:    !p.LastContact.IsZero() && d.hasSettings(p.Has),
+		}
 		n.text = phrase.New("has province settings %d", n.Settings)
 		switch {
 		case n.Taken:
 		case !p.Mirror:
 			n.text = phrase.New("did not confirm")
-			r.lacks(cli.ExitCouldNotRun, "%s has not confirmed the settings; start it, and run `hutong province publish` again", p.Name)
+			r.lacks(
+				cli.ExitCouldNotRun,
+				"%s has not confirmed the settings; start it, and run `hutong province publish` again",
+				p.Name,
+			)
 		case p.LastContact.IsZero():
 			n.text = phrase.New("is a mirror that has not reported yet")
 		case p.Following:
-			n.text = phrase.New("is a mirror with province settings %d; it fetches newer ones with its next report", n.Settings)
+			n.text = phrase.New("is a mirror with province settings %d; it fetches newer ones with its next report",
+				n.Settings)
 		default:
-			r.lacks(exitNotYet, "the mirror %s keeps earlier access; start it, install its newest bundle, or remove it with `hutong province node remove`", p.Name)
+			r.lacks(
+				exitNotYet,
+				"the mirror %s keeps earlier access; start it, install its newest bundle, or remove it with `hutong province node remove`",
+				p.Name,
+			)
 		}
 		r.add(n, p.Has)
 	}
@@ -149,7 +180,11 @@ func (r *report) compare(s *targets, d documents) {
 func (r *report) add(n nodeReport, has api.SettingsStamp) {
 	r.Nodes = append(r.Nodes, n)
 	if n.Error == "" && len(has.Restart) > 0 {
-		r.lacks(exitNotYet, "%s needs a restart to apply %s; run `systemctl restart hutong` on one machine after the other", n.Node, strings.Join(has.Restart, ", "))
+		r.lacks(
+			exitNotYet,
+			"%s needs a restart to apply %s; run `systemctl restart hutong` on one machine after the other",
+			n.Node, strings.Join(has.Restart, ", "),
+		)
 	}
 }
 
@@ -158,7 +193,10 @@ func (r *report) checkRemovals(s *targets, d documents) {
 	if slices.ContainsFunc(s.reached(), func(t *target) bool {
 		return d.hasSettings(t.settings().InForce) && !t.settings().InForce.Removals.IsZero()
 	}) {
-		r.lacks(exitNotYet, "the settings list entries that were removed at the nodes, and that stay removed; in the key directory, run `hutong province publish` with an operator's profile, or `hutong province access remove NAME` if it has no network")
+		r.lacks(
+			exitNotYet,
+			"the settings list entries that were removed at the nodes, and that stay removed; in the key directory, run `hutong province publish` with an operator's profile, or `hutong province access remove NAME` if it has no network",
+		)
 	}
 }
 
@@ -185,7 +223,8 @@ func (r *report) finish(c *cobra.Command, d documents) error {
 	err := cli.Emit(c, r, func(w i18n.Printer) {
 		r.printNodes(w)
 		if r.InForce && d.list != nil {
-			w.Printf("In force: trust list %d, valid until %s, and province settings %d.\n", r.Number, d.list.NextUpdate, r.Settings)
+			w.Printf("In force: trust list %d, valid until %s, and province settings %d.\n",
+				r.Number, d.list.NextUpdate, r.Settings)
 		}
 	})
 	return cmp.Or(err, r.result(c))

@@ -36,10 +36,13 @@ func (b *publication) sendSettings() {
 
 // sendNational gives the cluster a national list that is newer than its own, since the trust list may be signed by keys that only it names.
 func (b *publication) sendNational(d *national.Document) error {
-	if has := b.nodes.newest().state.National; has == nil || has.Sequence >= d.Sequence { // a new cluster accepts that of its bundle
+	// a new cluster accepts that of its bundle
+	if has := b.nodes.newest().state.National; has == nil || has.Sequence >= d.Sequence {
 		return nil
 	}
-	err := b.nodes.submit(func(n *client.Client) (api.ListAccepted, error) { return n.PublishNational(b.c.Context(), d.Raw) })
+	err := b.nodes.submit(func(n *client.Client) (api.ListAccepted, error) {
+		return n.PublishNational(b.c.Context(), d.Raw)
+	})
 	if err != nil {
 		return fmt.Errorf("sending national list %d: %w; run `hutong doctor`", d.Sequence, err)
 	}
@@ -50,7 +53,9 @@ func (b *publication) sendNational(d *national.Document) error {
 func (b *publication) sendList(d *list.Document) (err error) {
 	if b.nodes.newestList() != d.Digest {
 		b.busy = true
-		err = b.nodes.submit(func(n *client.Client) (api.ListAccepted, error) { return n.PublishList(b.c.Context(), d.Raw) })
+		err = b.nodes.submit(func(n *client.Client) (api.ListAccepted, error) {
+			return n.PublishList(b.c.Context(), d.Raw)
+		})
 		if err == nil {
 			cli.PreviewWriter(b.c).Printf("the cluster accepted trust list %d\n", d.Number)
 		}
@@ -102,7 +107,12 @@ func (b *publication) write(f *province.Publication) error {
 }
 
 func (b *publication) lacksSignatures(f *province.Publication, file string) {
-	b.lacks(exitNotYet, "trust list %d lacks signatures; the next officer runs `hutong province publish %s --key KEY --out %[2]s`, or signs in the key directory", f.Signing.Number, file)
+	b.lacks(
+		exitNotYet,
+		"trust list %d lacks signatures; the next officer runs `hutong province publish %s --key KEY --out %[2]s`, or signs in the key directory",
+		f.Signing.Number,
+		file,
+	)
 }
 
 // fromFile adds the signature of --key to the documents in a file, and then sends them or writes them to --out. It needs no key directory.
@@ -152,11 +162,18 @@ func (b *publication) fromFile(path, dir string, flags *nodeFlags) error {
 		if err := b.checkInstalled(f.List); err != nil {
 			b.failed(err)
 		} else if err := b.sendList(f.List); err != nil {
-			b.failed(fmt.Errorf("sending trust list %d: %w; if the file is old, write a new one with `hutong province publish --out FILE`", f.List.Number, err))
+			b.failed(fmt.Errorf(
+				"sending trust list %d: %w; if the file is old, write a new one with `hutong province publish --out FILE`",
+				f.List.Number,
+				err,
+			))
 		}
 	}
 	if f.Partial {
-		b.lacks(exitNotYet, "the file has only a part of the draft; run `hutong province publish --out FILE` in the key directory again")
+		b.lacks(
+			exitNotYet,
+			"the file has only a part of the draft; run `hutong province publish --out FILE` in the key directory again",
+		)
 	}
 	return b.confirm()
 }
@@ -168,7 +185,9 @@ func (b *publication) compareWithDraft(f *province.Publication, p *province.Prov
 	}
 	draft, err := p.DraftSettings()
 	b.failed(err)
-	if err == nil && !f.Partial && (len(province.SettingsChanges(f.Settings, draft)) > 0 || !p.List.IsDraft(cmp.Or(f.Signing, f.List))) {
+	if err == nil &&
+		!f.Partial &&
+		(len(province.SettingsChanges(f.Settings, draft)) > 0 || !p.List.IsDraft(cmp.Or(f.Signing, f.List))) {
 		b.lacks(exitNotYet, "the draft has changes that the file lacks; run `hutong province publish`")
 	}
 	return p.List.Confirmed(f.List)
@@ -187,11 +206,13 @@ func (b *publication) signFile(f *province.Publication) error {
 	}
 	preview := province.Review(f.List, f.Signing, f.National, cli.Now())
 	if f.List != nil {
-		cli.Indented(cli.PreviewWriter(b.c), 0, "Compared with trust list %d of %s (%s):", f.List.Number, f.List.Issued, f.List.Digest.Short())
+		cli.Indented(cli.PreviewWriter(b.c), 0, "Compared with trust list %d of %s (%s):",
+			f.List.Number, f.List.Issued, f.List.Digest.Short())
 		signed, _ := province.AddSignatures(f.List.Raw, []*sm2sig.PrivateKey{key})
 		if !bytes.Equal(signed, f.List.Raw) {
 			preview.Warnings = append(preview.Warnings,
-				phrase.New("this key did not sign trust list %d; check its digest %s with `hutong province show`", f.List.Number, f.List.Digest))
+				phrase.New("this key did not sign trust list %d; check its digest %s with `hutong province show`",
+					f.List.Number, f.List.Digest))
 		}
 	}
 	if err := b.approve(preview); err != nil {

@@ -45,7 +45,12 @@ var topics = []topic{
 	{"complete", []string{"type"}, nil, (*setter).complete},
 	{"counter", []string{"type", "field"}, []string{"field"}, (*setter).counter},
 	{"open", []string{"type"}, nil, (*setter).open},
-	{"code", []string{"name", "start", "no-start", "end", "length", "alphabet", "kind"}, []string{"name", "length", "alphabet", "kind"}, (*setter).code},
+	{
+		"code",
+		[]string{"name", "start", "no-start", "end", "length", "alphabet", "kind"},
+		[]string{"name", "length", "alphabet", "kind"},
+		(*setter).code,
+	},
 	{"tlcp", []string{"connections", "host"}, nil, (*setter).tlcp},
 	{"signed-configuration", nil, nil, func(s *setter) error {
 		return s.nodes(func(keyfile.Protector) error { return s.p.SetSignedConfiguration(!s.off) })
@@ -56,7 +61,11 @@ var topics = []topic{
 }
 
 func provinceSet() *cobra.Command {
-	c := cli.Command("set WHAT [ID] [--off]", cobra.RangeArgs(1, 2), "Set a rule or a code in the draft, or a protection of the nodes")
+	c := cli.Command(
+		"set WHAT [ID] [--off]",
+		cobra.RangeArgs(1, 2),
+		"Set a rule or a code in the draft, or a protection of the nodes",
+	)
 	c.Long = `Rules of the trust list, which take effect with hutong province publish:
 
 second-officer [--above N]: status changes that the cluster signs need a second officer.
@@ -77,12 +86,32 @@ signed-configuration: a node starts only with a signed node.yaml.
 
 plain-http: the nodes serve HTTP without TLS, behind a front end or for a trial.`
 	s := &setter{c: c}
-	c.Flags().Uint32Var(&s.above, "above", 100, "number of reversible changes a day that an authority may make without a second officer")
+	c.Flags().Uint32Var(
+		&s.above,
+		"above",
+		100,
+		"number of reversible changes a day that an authority may make without a second officer",
+	)
 	c.Flags().StringSliceVar(&s.types, "type", nil, "code or name of a credential type; may be repeated for complete")
-	c.Flags().StringArrayVar(&s.fields, "field", nil, "name of a field as the credential spells it; may be repeated, and replaces the earlier choice")
+	c.Flags().StringArrayVar(
+		&s.fields,
+		"field",
+		nil,
+		"name of a field as the credential spells it; may be repeated, and replaces the earlier choice",
+	)
 	s.patternOf = cli.PatternFlags(c)
-	c.Flags().StringSliceVar(&s.connections, "connections", nil, "connections that use TLCP: api, cluster or federation (default: all)")
-	c.Flags().StringSliceVar(&s.hosts, "host", nil, "further names or addresses under which clients reach the nodes by TLCP")
+	c.Flags().StringSliceVar(
+		&s.connections,
+		"connections",
+		nil,
+		"connections that use TLCP: api, cluster or federation (default: all)",
+	)
+	c.Flags().StringSliceVar(
+		&s.hosts,
+		"host",
+		nil,
+		"further names or addresses under which clients reach the nodes by TLCP",
+	)
 	names := flagNames(c)
 	for _, name := range names { // each topic has its own required flags
 		delete(c.Flag(name).Annotations, cobra.BashCompOneRequiredFlag)
@@ -149,7 +178,11 @@ func (s *setter) secondOfficer() error {
 	} else if s.above == 0 {
 		return errors.New("--above: want at least 1")
 	}
-	return s.done(s.p.List.SetApprovalAbove(s.above, cli.Now()), map[string]uint32{"approvalAbove": s.above}, review.ApprovalRule(s.above))
+	return s.done(
+		s.p.List.SetApprovalAbove(s.above, cli.Now()),
+		map[string]uint32{"approvalAbove": s.above},
+		review.ApprovalRule(s.above),
+	)
 }
 
 func (s *setter) complete() error {
@@ -158,32 +191,44 @@ func (s *setter) complete() error {
 		rules = append(rules, completeRule(s.p, t, !s.off))
 	}
 	err := s.p.List.SetComplete(s.types, !s.off, cli.Now())
-	return s.done(err, map[string][]string{"completeTypes": append([]string{}, s.p.List.Draft.CompleteTypes...)}, rules...)
+	return s.done(err, map[string][]string{
+		"completeTypes": append([]string{}, s.p.List.Draft.CompleteTypes...),
+	}, rules...)
 }
 
 func completeRule(p *province.Province, code string, on bool) phrase.Text {
 	if !on {
 		return phrase.New("%s: an unlisted issuer is indeterminate again", p.National.Types().Label(code))
 	}
-	return phrase.New("%s: an unlisted issuer among this province's authorities is invalid", p.National.Types().Label(code))
+	return phrase.New("%s: an unlisted issuer among this province's authorities is invalid",
+		p.National.Types().Label(code))
 }
 
 func (s *setter) counter() error {
 	chosen := list.CounterFields{Type: s.types[0], Fields: s.fields}
 	err := s.p.List.SetCounterFields(chosen, cli.Now())
-	return s.done(err, map[string][]list.CounterFields{"counter": append([]list.CounterFields{}, s.p.List.Draft.Counter...)}, counterRule(s.p, chosen))
+	return s.done(
+		err,
+		map[string][]list.CounterFields{"counter": append([]list.CounterFields{}, s.p.List.Draft.Counter...)},
+		counterRule(s.p, chosen),
+	)
 }
 
 func counterRule(p *province.Province, chosen list.CounterFields) phrase.Text {
 	if len(chosen.Fields) == 0 {
 		return phrase.New("%s: a verdict carries no field unless it is asked to", p.National.Types().Label(chosen.Type))
 	}
-	return phrase.New("%s: a verdict carries %s, unless it is invalid", p.National.Types().Label(chosen.Type), strings.Join(chosen.Fields, ", "))
+	return phrase.New("%s: a verdict carries %s, unless it is invalid",
+		p.National.Types().Label(chosen.Type), strings.Join(chosen.Fields, ", "))
 }
 
 func (s *setter) open() error {
 	err := s.p.List.SetOpened(s.types[0], !s.off, cli.Now())
-	return s.done(err, map[string][]string{"openedTypes": append([]string{}, s.p.List.Draft.OpenedTypes...)}, openRule(s.p, s.types[0], !s.off))
+	return s.done(
+		err,
+		map[string][]string{"openedTypes": append([]string{}, s.p.List.Draft.OpenedTypes...)},
+		openRule(s.p, s.types[0], !s.off),
+	)
 }
 
 func openRule(p *province.Province, code string, on bool) phrase.Text {
@@ -195,7 +240,11 @@ func openRule(p *province.Province, code string, on bool) phrase.Text {
 
 func (s *setter) code() error {
 	if s.off {
-		return s.done(s.p.List.RemoveCode(s.id, cli.Now()), map[string]string{"removed": s.id}, phrase.New("the code %s is removed from the draft", s.id))
+		return s.done(
+			s.p.List.RemoveCode(s.id, cli.Now()),
+			map[string]string{"removed": s.id},
+			phrase.New("the code %s is removed from the draft", s.id),
+		)
 	}
 	code, err := s.patternOf(s.id)
 	if err == nil {

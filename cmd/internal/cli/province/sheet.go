@@ -92,7 +92,11 @@ func reportBadRows(w i18n.Printer, rows []*enrol.Row) error {
 		}
 	}
 	if bad > 0 {
-		return trust.Refuse(trust.Malformed, "rows with faults: %d of %d; nothing was imported; correct them, or remove their consent", bad, len(rows))
+		return trust.Refuse(
+			trust.Malformed,
+			"rows with faults: %d of %d; nothing was imported; correct them, or remove their consent",
+			bad, len(rows),
+		)
 	}
 	return nil
 }
@@ -136,7 +140,12 @@ func printPlan(w i18n.Printer, catalogue national.Catalogue, plan *province.Impo
 		printWarnings(w, &r)
 	}
 	if noInterval > 0 {
-		cli.Hanging(w, 0, "warning: new issuers without a heartbeat interval: %d; their licences are valid even if no revocation has arrived", noInterval)
+		cli.Hanging(
+			w,
+			0,
+			"warning: new issuers without a heartbeat interval: %d; their licences are valid even if no revocation has arrived",
+			noInterval,
+		)
 	}
 }
 

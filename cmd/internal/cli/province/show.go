@@ -42,7 +42,11 @@ type codeOutput struct {
 }
 
 func provinceShow() *cobra.Command {
-	c := cli.Command("show", cobra.NoArgs, "Show the key directory, its draft, what the nodes have in force, and what is not published")
+	c := cli.Command(
+		"show",
+		cobra.NoArgs,
+		"Show the key directory, its draft, what the nodes have in force, and what is not published",
+	)
 	all := c.Flags().Bool("all", false, "show every change, with each new certificate, instead of a summary")
 	offline := c.Flags().Bool("offline", false, "do not ask the nodes")
 	flags := addNodeFlags(c)
@@ -150,7 +154,11 @@ func (o *showOutput) print(w i18n.Printer, p *province.Province) {
 		t.Field("its digest", d.Digest.String())
 	}
 	if s := o.Signing; s != nil {
-		t.Field("being signed", phrase.New("trust list %d (%s), with %d of %d signatures", s.Number, s.Digest.Short(), s.Signatures, s.Threshold))
+		t.Field(
+			"being signed",
+			phrase.New("trust list %d (%s), with %d of %d signatures",
+				s.Number, s.Digest.Short(), s.Signatures, s.Threshold),
+		)
 	}
 	t.Field("province settings", o.Settings)
 	t.Field("anchors in the draft", o.Anchors)

@@ -25,9 +25,12 @@ import (
 )
 
 const (
-	defaultWait   = 30 * time.Second       // covers the first election of a cluster whose nodes were started one after the other
-	surveyTimeout = 5 * time.Second        // for a node's state, so that a dead machine does not delay the others for long
-	pollInterval  = 100 * time.Millisecond // while a node has not yet applied a document
+	// covers the first election of a cluster whose nodes were started one after the other
+	defaultWait = 30 * time.Second
+	// for a node's state, so that a dead machine does not delay the others for long
+	surveyTimeout = 5 * time.Second
+	// while a node has not yet applied a document
+	pollInterval = 100 * time.Millisecond
 )
 
 // nodeFlags are the flags of a command that talks to every node of the province.
@@ -39,7 +42,11 @@ type nodeFlags struct {
 
 func addNodeFlags(c *cobra.Command) *nodeFlags {
 	f := &nodeFlags{tokenFile: cli.TokenFlag(c, cli.OperatorToken)}
-	nodeclient.Flag(c.Flags(), &f.addresses, "address of a node; may be repeated (default: $HUTONG_NODE, or all nodes of the key directory or the profile)")
+	nodeclient.Flag(
+		c.Flags(),
+		&f.addresses,
+		"address of a node; may be repeated (default: $HUTONG_NODE, or all nodes of the key directory or the profile)",
+	)
 	return f
 }
 
@@ -83,12 +90,15 @@ func (f *nodeFlags) open(c *cobra.Command, p *province.Province) (*targets, erro
 		if failure != nil {
 			return nil, failure
 		}
-		if f.addresses == "" && os.Getenv(cli.NodeVariable) == "" { // the profile may be another province's, or lack a new node
+		// the profile may be another province's, or lack a new node
+		if f.addresses == "" && os.Getenv(cli.NodeVariable) == "" {
 			addresses = p.URLs()
 			err = nil
 		}
 	}
-	addresses = slices.DeleteFunc(slices.Clone(addresses), func(a string) bool { return strings.HasPrefix(a, client.MirrorPrefix) })
+	addresses = slices.DeleteFunc(slices.Clone(addresses), func(a string) bool {
+		return strings.HasPrefix(a, client.MirrorPrefix)
+	})
 	if err != nil || len(addresses) == 0 {
 		return nil, cmp.Or(err, cli.ErrNoNode)
 	}
@@ -144,7 +154,8 @@ func (s *targets) ask(t *target) {
 	case t.state.Kind != api.KindNode:
 		t.err = errors.New("it is a mirror; name a node with --node")
 	case s.province != "" && t.state.Province != s.province:
-		t.err = trust.Refuse(trust.ForeignProvince, "it is a node of %s; name a node of %s with --node", t.state.Province, s.province)
+		t.err = trust.Refuse(trust.ForeignProvince, "it is a node of %s; name a node of %s with --node",
+			t.state.Province, s.province)
 	}
 }
 
@@ -171,7 +182,9 @@ func (s *targets) until(pause time.Duration, done func() bool) {
 // submit sends a list through Raft: it tries the nodes in turn while they lack a leader, until one accepts or refuses it.
 func (s *targets) submit(send func(*client.Client) (api.ListAccepted, error)) (err error) {
 	err = cli.ErrNoNode
-	announce := sync.OnceFunc(func() { cli.Stderr(s.c).Printf("waiting for the cluster to elect a leader and become ready\n") })
+	announce := sync.OnceFunc(func() {
+		cli.Stderr(s.c).Printf("waiting for the cluster to elect a leader and become ready\n")
+	})
 	s.until(5*pollInterval, func() bool {
 		for _, t := range s.reached() {
 			if _, err = send(t.Client); cli.ExitCode(err) != cli.ExitCouldNotRun {
@@ -224,7 +237,8 @@ func (s *targets) trustList(digest trust.Digest, known *list.Document) (*list.Do
 	}
 	d, err := list.Read(raw)
 	if err == nil && d.Digest != digest {
-		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s", s.province, d.Digest.Short(), digest.Short())
+		return nil, trust.Refuse(trust.DigestMismatch, "trust list of %s has digest %s, the head pins %s",
+			s.province, d.Digest.Short(), digest.Short())
 	}
 	return d, err
 }
@@ -253,7 +267,12 @@ func (s *targets) importNational(p *province.Province) error {
 			_, err = p.ImportNational(raw)
 		}
 		if err != nil {
-			return fmt.Errorf("importing national list %d from %s: %w; get the newest from the coordinator, and run `hutong province join FILE`", held.Sequence+1, t.address, err)
+			return fmt.Errorf(
+				"importing national list %d from %s: %w; get the newest from the coordinator, and run `hutong province join FILE`",
+				held.Sequence+1,
+				t.address,
+				err,
+			)
 		}
 		held = next
 		cli.PreviewWriter(s.c).Printf("imported national list %d from the nodes\n", held.Sequence)

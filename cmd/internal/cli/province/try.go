@@ -24,11 +24,18 @@ import (
 const fewGroups = 3
 
 func provinceTry() *cobra.Command {
-	c := cli.Command("try PATH...", cobra.MinimumNArgs(1),
-		"Show what the draft would change for sample credentials; exit code 0 all pass, 1 it does harm, 2 some still do not pass, 4 none was judged")
+	c := cli.Command(
+		"try PATH...",
+		cobra.MinimumNArgs(1),
+		"Show what the draft would change for sample credentials; exit code 0 all pass, 1 it does harm, 2 some still do not pass, 4 none was judged",
+	)
 	dir := cli.DirFlag(c, cli.ProvinceDir.Usage)
 	node := new(string)
-	nodeclient.Flag(c.Flags(), node, "address of a node, which must confirm that the key directory has the lists in force")
+	nodeclient.Flag(
+		c.Flags(),
+		node,
+		"address of a node, which must confirm that the key directory has the lists in force",
+	)
 	all := c.Flags().Bool("all", false, "show every authority and anchor")
 	return cli.Does(c, func(paths []string) error {
 		cfg := dryrun.Config{
@@ -41,7 +48,8 @@ func provinceTry() *cobra.Command {
 				return cli.CredentialText(c, file)
 			},
 		}
-		err := cli.ProvinceDir.Change(*dir, func(p *province.Province) (err error) { // the lock is not held while the samples are judged
+		// the lock is not held while the samples are judged
+		err := cli.ProvinceDir.Change(*dir, func(p *province.Province) (err error) {
 			cfg.National = p.National
 			cfg.InForce = p.List.Last()
 			cfg.Draft, err = p.List.Drafted(cfg.Now)
@@ -58,10 +66,16 @@ func provinceTry() *cobra.Command {
 			return err
 		}
 		if cfg.Now > cfg.National.NextUpdate {
-			cli.Stderr(c).Printf("hutong: national list %d in the key directory has expired; import the newest with `hutong province join`\n", cfg.National.Sequence)
+			cli.Stderr(c).Printf(
+				"hutong: national list %d in the key directory has expired; import the newest with `hutong province join`\n",
+				cfg.National.Sequence,
+			)
 		}
 		if cfg.InForce != nil && report.InForce == nil {
-			cli.Stderr(c).Printf("hutong: published list %d lacks the signatures of the current list keys, so it does not count\n", cfg.InForce.Number)
+			cli.Stderr(c).Printf(
+				"hutong: published list %d lacks the signatures of the current list keys, so it does not count\n",
+				cfg.InForce.Number,
+			)
 		}
 		if err := cli.Emit(c, report, func(w i18n.Printer) { printDryRun(w, report, *all) }); err != nil {
 			return err
@@ -95,12 +109,20 @@ func confirmInForce(ctx context.Context, node string, cfg dryrun.Config) error {
 		here = dryrun.ListName{Number: cfg.InForce.Number, Digest: cfg.InForce.Digest}
 	}
 	if there.ListDigest != here.Digest {
-		return fmt.Errorf("the node has trust list %d (%s), but the key directory last published %d (%s); send that with `hutong province publish`, or use the directory that published the node's",
-			there.List, there.ListDigest.Short(), here.Number, here.Digest.Short())
+		return fmt.Errorf(
+			"the node has trust list %d (%s), but the key directory last published %d (%s); send that with `hutong province publish`, or use the directory that published the node's",
+			there.List,
+			there.ListDigest.Short(),
+			here.Number,
+			here.Digest.Short(),
+		)
 	}
 	if state.National != nil && state.National.Digest != cfg.National.Digest {
-		return fmt.Errorf("the node has national list %d, but the key directory has %d; import the node's with `hutong province join`",
-			state.National.Sequence, cfg.National.Sequence)
+		return fmt.Errorf(
+			"the node has national list %d, but the key directory has %d; import the node's with `hutong province join`",
+			state.National.Sequence,
+			cfg.National.Sequence,
+		)
 	}
 	return nil
 }
@@ -137,16 +159,21 @@ func printDryRun(w i18n.Printer, r *dryrun.Report, all bool) {
 	if r.InForce == nil {
 		w.Printf("DRY RUN of trust list %d of %s; no list is in force\n", r.Draft, r.Province)
 	} else {
-		w.Printf("DRY RUN of trust list %d of %s against list %d (%s)\n", r.Draft, r.Province, r.InForce.Number, r.InForce.Digest.Short())
+		w.Printf("DRY RUN of trust list %d of %s against list %d (%s)\n",
+			r.Draft, r.Province, r.InForce.Number, r.InForce.Digest.Short())
 	}
 	printNational(w, r.National)
 	for _, a := range r.Rejected {
-		cli.Hanging(w, 0, "! %s", phrase.New("every node will reject anchor %s: %s: %s", a.ID, a.Code, phrase.Message(a.Detail)))
+		cli.Hanging(w, 0, "! %s",
+			phrase.New("every node will reject anchor %s: %s: %s", a.ID, a.Code, phrase.Message(a.Detail)))
 	}
 	for groups := r.Groups; len(groups) > 0; {
 		first := groups[0]
 		n := slices.IndexFunc(groups, func(g dryrun.Group) bool {
-			return g.Change != first.Change || g.Before != first.Before || g.After != first.After || !slices.Equal(g.Reasons, first.Reasons)
+			return g.Change != first.Change ||
+				g.Before != first.Before ||
+				g.After != first.After ||
+				!slices.Equal(g.Reasons, first.Reasons)
 		})
 		if n < 0 {
 			n = len(groups)
@@ -165,7 +192,11 @@ func printDryRun(w i18n.Printer, r *dryrun.Report, all bool) {
 		}
 		cli.Hanging(w, 0, "New or changed anchors that no sample uses: %d (%s)", len(r.Untried), strings.Join(ids, " "))
 	}
-	cli.Indented(w, 0, "These are no verdicts: no status, CRL or issuer heartbeat was read. A sample that passes may be revoked. Only a node can tell.")
+	cli.Indented(
+		w,
+		0,
+		"These are no verdicts: no status, CRL or issuer heartbeat was read. A sample that passes may be revoked. Only a node can tell.",
+	)
 }
 
 // printAlike prints groups that differ only in their authority and anchor.
@@ -184,7 +215,9 @@ func printAlike(w i18n.Printer, groups []dryrun.Group, all bool) {
 		}
 	}
 	// A sample that a list has failed may be a forgery, so the signer sees every authority for which one starts to pass.
-	all = all || first.Change == dryrun.StopsPassing || (first.Change == dryrun.StartsPassing && !slices.Contains(first.Reasons, verdict.TrustListUnavailable.Reason()))
+	all = all ||
+		first.Change == dryrun.StopsPassing ||
+		(first.Change == dryrun.StartsPassing && !slices.Contains(first.Reasons, verdict.TrustListUnavailable.Reason()))
 	for i, g := range groups {
 		if i == fewGroups && !all {
 			rest := 0

@@ -21,7 +21,11 @@ import (
 // AssessCommand returns `hutong assess`.
 func AssessCommand() *cobra.Command {
 	var o assess.Options
-	c := cli.Command("assess --out DIR", cobra.NoArgs, "Collect evidence for the cryptography assessment (GB/T 39786, level 3)")
+	c := cli.Command(
+		"assess --out DIR",
+		cobra.NoArgs,
+		"Collect evidence for the cryptography assessment (GB/T 39786, level 3)",
+	)
 	c.Long = `Checks a running node and writes report.html and report.json, in Chinese. Run it on the node's machine, as the node's user.
 
 The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. Even 0 does not mean that the assessment is passed.`
@@ -31,7 +35,11 @@ The exit code is 1 if it finds a gap, and otherwise 2 if a check could not run. 
 	trusted := c.Flags().String("audit-trust", "", "the auditor's copy of audit-keys.pem")
 	checkpoint := c.Flags().String("audit-checkpoint", "", "a checkpoint of the audit log that the auditor has kept")
 	c.Flags().StringVar(&o.Release, "release", "", "directory with the signed checksums of this program's release")
-	releaseKey := c.Flags().String("release-key", "", "the publisher's public key, obtained separately from the release")
+	releaseKey := c.Flags().String(
+		"release-key",
+		"",
+		"the publisher's public key, obtained separately from the release",
+	)
 	c.MarkFlagsRequiredTogether("release", "release-key")
 	return cli.Does(c, func([]string) error {
 		cfg, err := cli.LoadConfig(*file)
@@ -84,7 +92,10 @@ func writeAssessment(dir string, r *assess.Report) error {
 	if err := cmp.Or(err, r.WriteHTML(&page), keydir.Create(dir)); err != nil {
 		return err
 	}
-	return cmp.Or(keyfile.Write(filepath.Join(dir, "report.html"), page.Bytes()), keyfile.Write(filepath.Join(dir, "report.json"), append(data, '\n')))
+	return cmp.Or(
+		keyfile.Write(filepath.Join(dir, "report.html"), page.Bytes()),
+		keyfile.Write(filepath.Join(dir, "report.json"), append(data, '\n')),
+	)
 }
 
 func printAssessment(w i18n.Printer, dir string, r *assess.Report) {
@@ -102,6 +113,7 @@ func printAssessment(w i18n.Printer, dir string, r *assess.Report) {
 		w.Printf("not checked [%s]\n", check.ID)
 		w.Printf("  %s\n", check.Detail)
 	}
-	w.Printf("\ngaps: %d, not checked: %d, observed: %d. This is evidence, not a verdict.\n", len(gaps), len(skipped), len(r.With(assess.Observed)))
+	w.Printf("\ngaps: %d, not checked: %d, observed: %d. This is evidence, not a verdict.\n",
+		len(gaps), len(skipped), len(r.With(assess.Observed)))
 	w.Printf("wrote %s\nwrote %s\n", filepath.Join(dir, "report.html"), filepath.Join(dir, "report.json"))
 }

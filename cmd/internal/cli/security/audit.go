@@ -30,20 +30,37 @@ import (
 
 // AuditCommand returns `hutong audit`.
 func AuditCommand() *cobra.Command {
-	return cli.Group("audit", "Verify and read a node's audit log", auditVerify(), auditExport(), auditCheckpoint(), auditPseudonym())
+	return cli.Group(
+		"audit",
+		"Verify and read a node's audit log",
+		auditVerify(),
+		auditExport(),
+		auditCheckpoint(),
+		auditPseudonym(),
+	)
 }
 
 // withAuditLog adds the flags that name a log, its keys and its witnesses.
 func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Command {
-	trusted := c.Flags().String("trust", "", "the province's audit-keys.pem; do not take it from the node (default: that of the key directory)")
+	trusted := c.Flags().String(
+		"trust",
+		"",
+		"the province's audit-keys.pem; do not take it from the node (default: that of the key directory)",
+	)
 	cli.DirFlag(c, cli.ProvinceDir.Usage)
 	file := cli.ConfigFlag(c) // its checkpoint file and key server are the witnesses
 	dir := c.Flags().String("log", "", "directory with a copy of the audit log, in place of --config")
-	checkpoints := c.Flags().StringArray("checkpoint", nil, "file with a checkpoint that the log must reach; repeatable")
+	checkpoints := c.Flags().StringArray(
+		"checkpoint",
+		nil,
+		"file with a checkpoint that the log must reach; repeatable",
+	)
 	c.MarkFlagsMutuallyExclusive("config", "log")
 	return cli.Does(c, func([]string) error {
 		if *trusted = cmp.Or(*trusted, auditorFile(c, province.AuditKeysFile)); *trusted == "" {
-			return errors.New("run this in the province's key directory, or name a copy of its audit-keys.pem with --trust")
+			return errors.New(
+				"run this in the province's key directory, or name a copy of its audit-keys.pem with --trust",
+			)
 		}
 		keys, err := auditlog.ReadKeys(*trusted)
 		if err != nil {
@@ -53,7 +70,9 @@ func withAuditLog(c *cobra.Command, action func(auditlog.Check) error) *cobra.Co
 		if *dir == "" {
 			cfg, err := cli.LoadConfig(*file)
 			if errors.Is(err, cli.ErrNoConfig) {
-				return errors.New("no node is installed here; name a copy of its audit log with --log, or its configuration with --config")
+				return errors.New(
+					"no node is installed here; name a copy of its audit log with --log, or its configuration with --config",
+				)
 			}
 			if err != nil {
 				return err
@@ -113,7 +132,8 @@ func auditResult(r *auditlog.Report) error {
 }
 
 func printAuditReport(w i18n.Printer, r *auditlog.Report) {
-	w.Printf("audit log %s: lines %d to %d, %d entries, %d segments\n", r.Log, r.Lines.From, r.Lines.To, r.Entries, r.Segments)
+	w.Printf("audit log %s: lines %d to %d, %d entries, %d segments\n",
+		r.Log, r.Lines.From, r.Lines.To, r.Entries, r.Segments)
 	if r.Findings != nil {
 		return
 	}
@@ -178,12 +198,26 @@ func (f *auditFilter) selects(e *auditlog.Entry) bool {
 func auditExport() *cobra.Command {
 	var f auditFilter
 	c := cli.Command("export [--log DIR]", cobra.NoArgs, "Verify an audit log and print its entries as lines of JSON")
-	files := c.Flags().StringArray("key", nil, "the auditor's key; repeatable (default: keys/auditor.pem of the key directory)")
+	files := c.Flags().StringArray(
+		"key",
+		nil,
+		"the auditor's key; repeatable (default: keys/auditor.pem of the key directory)",
+	)
 	c.Flags().StringVar(&f.who, "who", "", "only the entries of this principal")
 	c.Flags().StringVar(&f.identifier, "identifier", "", "only the entries about the credential with this identifier")
-	c.Flags().StringArrayVar(&f.subjectKeys, "subject-key", nil, "subject key file, so that --identifier also finds status changes; repeatable")
+	c.Flags().StringArrayVar(
+		&f.subjectKeys,
+		"subject-key",
+		nil,
+		"subject key file, so that --identifier also finds status changes; repeatable",
+	)
 	c.Flags().StringVar(&f.handle, "handle", "", "only the entries about the credential with this handle")
-	c.Flags().StringArrayVar(&f.about, "about", nil, "only the entries with this item, such as holder:NUMBER; repeatable")
+	c.Flags().StringArrayVar(
+		&f.about,
+		"about",
+		nil,
+		"only the entries with this item, such as holder:NUMBER; repeatable",
+	)
 	return withAuditLog(c, func(check auditlog.Check) error {
 		if own := auditorFile(c, province.AuditorKey); len(*files) == 0 && own == "" {
 			return errors.New("run this in the province's key directory, or name the auditor's key with --key")
@@ -240,7 +274,11 @@ func exportAudit(c *cobra.Command, check auditlog.Check, readers []*sm2sig.Priva
 }
 
 func auditCheckpoint() *cobra.Command {
-	c := cli.Command("checkpoint", cobra.NoArgs, "Print the latest segment signature of a running node, to keep on another machine")
+	c := cli.Command(
+		"checkpoint",
+		cobra.NoArgs,
+		"Print the latest segment signature of a running node, to keep on another machine",
+	)
 	return cli.WithNode(c, cli.OperatorToken, func(n *client.Client, token string, _ []string) error {
 		checkpoint, err := client.AuditCheckpoint(c.Context(), n, token)
 		if err == nil {
@@ -254,7 +292,11 @@ func auditCheckpoint() *cobra.Command {
 }
 
 func auditPseudonym() *cobra.Command {
-	c := cli.Command("pseudonym NAME", cobra.ExactArgs(1), "Print the pseudonym of a token's or an officer's name in a node's log")
+	c := cli.Command(
+		"pseudonym NAME",
+		cobra.ExactArgs(1),
+		"Print the pseudonym of a token's or an officer's name in a node's log",
+	)
 	storageKeys := cli.StorageKeysFlags(c)
 	return cli.Does(c, func(args []string) error {
 		keys, err := storageKeys()

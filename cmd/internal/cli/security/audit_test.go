@@ -21,7 +21,13 @@ func TestAuditFilter(t *testing.T) {
 	if err := keyfile.SaveSubjectKey(path, key, protector); err != nil {
 		t.Fatal(err)
 	}
-	f := auditFilter{who: "a", identifier: "1.2", about: []string{"holder:9x"}, subjectKeys: []string{path}, handle: strings.Repeat("0", 32)}
+	f := auditFilter{
+		who:         "a",
+		identifier:  "1.2",
+		about:       []string{"holder:9x"},
+		subjectKeys: []string{path},
+		handle:      strings.Repeat("0", 32),
+	}
 	if err := f.resolve(protector); err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +41,8 @@ func TestAuditFilter(t *testing.T) {
 		subject(key.Subject("1.3")): false,
 	} {
 		about := []string{item}
-		if f.selects(&auditlog.Entry{Who: "a", About: about}) != want || f.selects(&auditlog.Entry{Who: "b", About: about}) {
+		if f.selects(&auditlog.Entry{Who: "a", About: about}) != want ||
+			f.selects(&auditlog.Entry{Who: "b", About: about}) {
 			t.Errorf("selects(%s): want %t for a, and false for b", item, want)
 		}
 	}

@@ -29,8 +29,19 @@ const keyServerDirUsage = "the key server's directory"
 
 // KeysCommand returns `hutong keys`.
 func KeysCommand() *cobra.Command {
-	return cli.Group("keys", "Keep keys outside the node, in a key server or a GM/T 0018 device",
-		keysInit(), keysServe(), keysImport(), keysReport(), keysRepair(), keysDestroy(), keysPassphrase(), keysRequest(), keysExport())
+	return cli.Group(
+		"keys",
+		"Keep keys outside the node, in a key server or a GM/T 0018 device",
+		keysInit(),
+		keysServe(),
+		keysImport(),
+		keysReport(),
+		keysRepair(),
+		keysDestroy(),
+		keysPassphrase(),
+		keysRequest(),
+		keysExport(),
+	)
 }
 
 type keysDirOutput struct {
@@ -54,19 +65,39 @@ Imported and derived keys are used in software. The library needs the extension 
 most 128 bytes, so import a key for CertShare. No real device has been tested.`
 	dir := cli.RequiredFlag(c, "dir", keyServerDirUsage)
 	f := c.Flags()
-	from := f.String("from", "", "create a node's key server that opens the node keys of this key server, with the same passphrase or device")
-	f.StringVar(&device.Library, "library", "", "absolute path of a device's GM/T 0018 library (default: keys in software)")
+	from := f.String(
+		"from",
+		"",
+		"create a node's key server that opens the node keys of this key server, with the same passphrase or device",
+	)
+	f.StringVar(
+		&device.Library,
+		"library",
+		"",
+		"absolute path of a device's GM/T 0018 library (default: keys in software)",
+	)
 	f.StringVar(&device.Program, "program", "/usr/local/bin/hutong-sdf", "the program that loads the library")
 	f.Uint32Var(&device.MasterIndex, "master-index", 1, "the device's encryption key that wraps secrets")
 	f.IntVar(&device.Sessions, "sessions", 4, "concurrent calls to the device")
 	f.IntVar(&device.TimeoutSeconds, "device-timeout", 5, "seconds for one call to the device")
-	f.BoolVar(&device.ShortDecrypt, "short-decrypt", false, "the library's SDF_InternalDecrypt_ECC has no argument uiAlgID")
+	f.BoolVar(
+		&device.ShortDecrypt,
+		"short-decrypt",
+		false,
+		"the library's SDF_InternalDecrypt_ECC has no argument uiAlgID",
+	)
 	c.MarkFlagsMutuallyExclusive("from", "library")
 	create := func() error {
 		var settings *sdf.Settings
 		if device.Library != "" {
 			settings = &device
-		} else if slices.ContainsFunc([]string{"program", "master-index", "sessions", "device-timeout", "short-decrypt"}, f.Changed) {
+		} else if slices.ContainsFunc([]string{
+			"program",
+			"master-index",
+			"sessions",
+			"device-timeout",
+			"short-decrypt",
+		}, f.Changed) {
 			return errors.New("the settings of a device need --library")
 		}
 		if *from != "" {
@@ -82,7 +113,12 @@ most 128 bytes, so import a key for CertShare. No real device has been tested.`
 		if err := create(); err != nil {
 			return err
 		}
-		return cli.Emitf(c, keysDirOutput{*dir}, "Created a key server in %s. Back up keyserver.json: its keys are lost without it.\n", *dir)
+		return cli.Emitf(
+			c,
+			keysDirOutput{*dir},
+			"Created a key server in %s. Back up keyserver.json: its keys are lost without it.\n",
+			*dir,
+		)
 	})
 }
 
@@ -117,7 +153,12 @@ elsewhere.`
 	socket := cli.RequiredFlag(c, "socket", "the key server's unix socket")
 	roles := c.Flags().String("roles", "node", "roles that clients may use: node, all, or names with commas")
 	indexes := c.Flags().String("indexes", "", "unused key pairs of the device for new keys, such as 2-40")
-	c.Flags().IntVar(&cfg.UsageLogMiB, "usage-log-mib", keyserver.DefaultUsageLogMiB, "size of the key usage log; the oldest lines are deleted")
+	c.Flags().IntVar(
+		&cfg.UsageLogMiB,
+		"usage-log-mib",
+		keyserver.DefaultUsageLogMiB,
+		"size of the key usage log; the oldest lines are deleted",
+	)
 	return cli.Does(c, func([]string) (err error) {
 		cfg.Dir = *dir
 		cfg.Logger = cli.ServiceLog(c, slog.LevelInfo)
@@ -127,7 +168,9 @@ elsewhere.`
 		if cfg.Indexes, err = parseIndexes(*indexes); err != nil {
 			return err
 		}
-		return useKeyServer(c, cfg, func(s *keyserver.Server) error { return serveKeyServer(c.Context(), s, *socket, cfg.Logger) })
+		return useKeyServer(c, cfg, func(s *keyserver.Server) error {
+			return serveKeyServer(c.Context(), s, *socket, cfg.Logger)
+		})
 	})
 }
 
@@ -205,7 +248,9 @@ func keyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 	return enterKeyServerPassphrase(c, fresh)
 }
 
-var errKeyServerPassphrase = errors.New("want the key server's passphrase, of 1 to 1024 bytes, from a prompt, standard input or the systemd credential keyserver-passphrase")
+var errKeyServerPassphrase = errors.New(
+	"want the key server's passphrase, of 1 to 1024 bytes, from a prompt, standard input or the systemd credential keyserver-passphrase",
+)
 
 func enterKeyServerPassphrase(c *cobra.Command, fresh bool) ([]byte, error) {
 	terminal, ok := c.InOrStdin().(*os.File)

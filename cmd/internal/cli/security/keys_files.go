@@ -34,9 +34,17 @@ func keysRequest() *cobra.Command {
 	c := cli.Command("request --name NAME (--out FILE | --pair PAIR.pem)", cobra.NoArgs,
 		"Create your own keys for signing in or for TLCP, and the file to send to the province's operator")
 	name := cli.RequiredFlag(c, "name", "the name in the certificate")
-	out := c.Flags().String("out", "", "for signing in: the certificate's file, such as me.pem; the key is written beside it")
+	out := c.Flags().String(
+		"out",
+		"",
+		"for signing in: the certificate's file, such as me.pem; the key is written beside it",
+	)
 	days := c.Flags().Int("days", 365, "days until the log-in certificate expires")
-	pair := c.Flags().String("pair", "", "for TLCP: where the pair will be; its keys and the request are written beside it")
+	pair := c.Flags().String(
+		"pair",
+		"",
+		"for TLCP: where the pair will be; its keys and the request are written beside it",
+	)
 	cli.ExactlyOne(c, "out", "pair")
 	c.MarkFlagsMutuallyExclusive("days", "pair")
 	return cli.Does(c, func([]string) error {
@@ -58,6 +66,12 @@ func keysRequest() *cobra.Command {
 			return err
 		}
 		digest := certificate.Digest().String()
-		return cli.Emitf(c, map[string]string{"certificate": *out, "key": login.KeyFile(*out), "digest": digest}, send, *out, digest)
+		return cli.Emitf(
+			c,
+			map[string]string{"certificate": *out, "key": login.KeyFile(*out), "digest": digest},
+			send,
+			*out,
+			digest,
+		)
 	})
 }

@@ -20,7 +20,11 @@ import (
 )
 
 func keysReport() *cobra.Command {
-	c := cli.Command("report --socket PATH | --dir DIR", cobra.NoArgs, "List a key server's keys and high-water marks, and verify its key usage log")
+	c := cli.Command(
+		"report --socket PATH | --dir DIR",
+		cobra.NoArgs,
+		"List a key server's keys and high-water marks, and verify its key usage log",
+	)
 	socket := c.Flags().String("socket", "", "the key server's unix socket")
 	dir := c.Flags().String("dir", "", "the directory of a stopped key server")
 	c.MarkFlagsMutuallyExclusive("socket", "dir")
@@ -72,17 +76,23 @@ func printKeyReport(w i18n.Printer, r *keyclient.Report) {
 		}
 	}
 	for _, m := range r.HighWaterMarks {
-		w.Printf("High-water mark %s: epoch %d, number %d, payload %s\n", m.Series, m.Epoch, m.Number, m.Payload.Short())
+		w.Printf("High-water mark %s: epoch %d, number %d, payload %s\n",
+			m.Series, m.Epoch, m.Number, m.Payload.Short())
 	}
 	if r.UsageLog.Problem != "" {
 		w.Printf("%s\n", phrase.Message(r.UsageLog.Problem))
 		return
 	}
-	w.Printf("The usage log began at %s. Its %d lines are intact and end with:\n%s\n", r.UsageLog.Since, r.UsageLog.Lines, r.UsageLog.Last)
+	w.Printf("The usage log began at %s. Its %d lines are intact and end with:\n%s\n",
+		r.UsageLog.Since, r.UsageLog.Lines, r.UsageLog.Last)
 }
 
 // withReason adds --dir, --reason and --yes to a command.
-func withReason(c *cobra.Command, question func() string, run func(cfg keyserver.Config, args []string, reason string) error) *cobra.Command {
+func withReason(
+	c *cobra.Command,
+	question func() string,
+	run func(cfg keyserver.Config, args []string, reason string) error,
+) *cobra.Command {
 	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key server")
 	reason := cli.RequiredFlag(c, "reason", "why; it enters the key usage log")
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
@@ -132,7 +142,8 @@ server hands them out again as new keys.`
 			if err != nil {
 				return err
 			}
-			return cli.Emitf(c, m, "Forgot the high-water mark %s at epoch %d, number %d.\n", m.Series, m.Epoch, m.Number)
+			return cli.Emitf(c, m, "Forgot the high-water mark %s at epoch %d, number %d.\n",
+				m.Series, m.Epoch, m.Number)
 		})
 	})
 }
@@ -142,7 +153,11 @@ func beginRecord(c *cobra.Command, cfg keyserver.Config, reason string) error {
 	if err := useKeyServer(c, cfg, func(*keyserver.Server) error { return nil }); err != nil {
 		return err
 	}
-	return cli.Emitf(c, keysDirOutput{cfg.Dir}, "Began a new usage log. Repeat each `hutong keys destroy`. With a device, remove all used key pairs from --indexes.\n")
+	return cli.Emitf(
+		c,
+		keysDirOutput{cfg.Dir},
+		"Began a new usage log. Repeat each `hutong keys destroy`. With a device, remove all used key pairs from --indexes.\n",
+	)
 }
 
 type keysDestroyOutput struct {
@@ -151,7 +166,11 @@ type keysDestroyOutput struct {
 }
 
 func keysDestroy() *cobra.Command {
-	c := cli.Command("destroy ID|FILE --dir DIR --reason TEXT", cobra.ExactArgs(1), "Make a stopped key server refuse a key for ever")
+	c := cli.Command(
+		"destroy ID|FILE --dir DIR --reason TEXT",
+		cobra.ExactArgs(1),
+		"Make a stopped key server refuse a key for ever",
+	)
 	destroy := func(s *keyserver.Server, id, reason string) (err error) {
 		if keydir.Exists(id) {
 			if id, err = keydir.Parse(id, s.Enrol); err != nil {
@@ -163,7 +182,10 @@ func keysDestroy() *cobra.Command {
 			return err
 		}
 		return cli.Emit(c, keysDestroyOutput{k.ID, k.Origin.Index}, func(w i18n.Printer) {
-			w.Printf("This key server now refuses key %s. Repeat this at the other key servers, and delete all copies of the key file.\n", k.ID.Short())
+			w.Printf(
+				"This key server now refuses key %s. Repeat this at the other key servers, and delete all copies of the key file.\n",
+				k.ID.Short(),
+			)
 			if k.Origin.Index != 0 {
 				w.Printf("Erase index %d of the device with the vendor's tool.\n", k.Origin.Index)
 			}
@@ -176,7 +198,11 @@ func keysDestroy() *cobra.Command {
 }
 
 func keysPassphrase() *cobra.Command {
-	c := cli.Command("passphrase --dir DIR", cobra.NoArgs, "Change a stopped key server's passphrase: enter the old one, then the new one")
+	c := cli.Command(
+		"passphrase --dir DIR",
+		cobra.NoArgs,
+		"Change a stopped key server's passphrase: enter the old one, then the new one",
+	)
 	dir := cli.RequiredFlag(c, "dir", "the directory of a stopped key server")
 	return cli.Does(c, func([]string) error {
 		return useKeyServer(c, stoppedKeyServer(*dir), func(s *keyserver.Server) error {
@@ -187,7 +213,12 @@ func keysPassphrase() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.Emitf(c, keysDirOutput{*dir}, "Changed the passphrase of %s. Older copies of keyserver.json keep the old one.\n", *dir)
+			return cli.Emitf(
+				c,
+				keysDirOutput{*dir},
+				"Changed the passphrase of %s. Older copies of keyserver.json keep the old one.\n",
+				*dir,
+			)
 		})
 	})
 }

@@ -27,20 +27,38 @@ import (
 
 // AdapterCommand returns `hutong adapter`.
 func AdapterCommand() *cobra.Command {
-	return cli.Group("adapter", "Connect a licence store that has an interface of its own", adapterCheck(), adapterLicenseApp())
+	return cli.Group(
+		"adapter",
+		"Connect a licence store that has an interface of its own",
+		adapterCheck(),
+		adapterLicenseApp(),
+	)
 }
 
 func adapterCheck() *cobra.Command {
-	c := cli.Command("check --url URL --token-file FILE IDENTIFIER", cobra.ExactArgs(1), "Check an adapter against the contract, with a licence that its store has")
+	c := cli.Command(
+		"check --url URL --token-file FILE IDENTIFIER",
+		cobra.ExactArgs(1),
+		"Check an adapter against the contract, with a licence that its store has",
+	)
 	c.Long = `Asks for the licence by each of its numbers and holders, and for licences that do not exist. IDENTIFIER is a 证照标识 or
 LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a rule is broken.`
 	url := cli.RequiredFlag(c, "url", "the adapter's address, as in the node's stores")
 	tokenFile := cli.RequiredFlag(c, "token-file", "the token with which the nodes call the adapter")
 	ca := c.Flags().String("ca", "", "PEM file of the adapter's CAs (default: the system's)")
-	codeFile := c.Flags().String("code-file", "", "file with an unused live code that shows the licence; the check spends it")
+	codeFile := c.Flags().String(
+		"code-file",
+		"",
+		"file with an unused live code that shows the licence; the check spends it",
+	)
 	p := adapter.Probe{Use: adapter.Use{Purpose: "接口检查"}}
 	c.Flags().StringVar(&p.Pattern, "pattern", "", "id of a pattern whose codes the adapter resolves")
-	c.Flags().StringVar(&p.Use.Matter.Code, "matter-code", "", "the code of the matter (事项编码); some stores demand it")
+	c.Flags().StringVar(
+		&p.Use.Matter.Code,
+		"matter-code",
+		"",
+		"the code of the matter (事项编码); some stores demand it",
+	)
 	c.Flags().StringVar(&p.Use.Matter.Name, "matter-name", "", "the name of the matter")
 	return cli.Does(c, func(args []string) (err error) {
 		if err := identifier.Check(args[0]); err != nil {
@@ -50,7 +68,8 @@ LOCAL:TYPE:ISSUER:NUMBER. It prints no personal data. The exit status is 1 if a 
 			return err
 		}
 		home, _ := identifier.Home(p.Sample.Issuer)
-		p.Use.Requester = adapter.Requester{Province: cmp.Or(home, "100000"), Authority: p.Sample.Issuer} // the issuer asks about its own licence
+		// the issuer asks about its own licence
+		p.Use.Requester = adapter.Requester{Province: cmp.Or(home, "100000"), Authority: p.Sample.Issuer}
 		if *codeFile != "" {
 			if p.Pattern == "" {
 				return errors.New("--code-file needs --pattern")
@@ -75,7 +94,10 @@ func openAdapter(url, tokenFile, ca string) (*upstream.Store, error) {
 	if config.BaseURL(url) == nil || config.InClear(url) {
 		return nil, errors.New("--url: want an https address, or an http address on this machine")
 	}
-	store, err := upstream.Open(config.Store{Dialect: config.AdapterDialect, Address: url, TokenFile: tokenFile}, cli.KeyServerProtector())
+	store, err := upstream.Open(
+		config.Store{Dialect: config.AdapterDialect, Address: url, TokenFile: tokenFile},
+		cli.KeyServerProtector(),
+	)
 	if err != nil || ca == "" {
 		return store, err
 	}
@@ -126,7 +148,11 @@ func emitFindings(c *cobra.Command, findings []adapter.Finding) error {
 }
 
 func adapterLicenseApp() *cobra.Command {
-	c := cli.Command("license-app --settings FILE --token-file FILE", cobra.NoArgs, "Run the adapter for the license-app interface of 广东")
+	c := cli.Command(
+		"license-app --settings FILE --token-file FILE",
+		cobra.NoArgs,
+		"Run the adapter for the license-app interface of 广东",
+	)
 	c.Long = `Serves the province's nodes until SIGINT or SIGTERM. It logs in to the library and renews its token.
 It has been tested only against a stand-in, never against a real library.`
 	settings := cli.RequiredFlag(c, "settings", "JSON file with the library's address, account and types; mode 0600")

@@ -15,8 +15,15 @@ import (
 )
 
 // tlcpServerFlags adds the flags of a command that serves HTTP. The result listens with TLCP if they are set, and otherwise calls other.
-func tlcpServerFlags(c *cobra.Command, other func(address string) (net.Listener, error)) func(string, keyfile.Protector) (net.Listener, error) {
-	pair := c.Flags().String("tlcp-server-cert", "", "serve only TLCP, with the certificate pair in this PEM file; its keys lie beside it")
+func tlcpServerFlags(
+	c *cobra.Command,
+	other func(address string) (net.Listener, error),
+) func(string, keyfile.Protector) (net.Listener, error) {
+	pair := c.Flags().String(
+		"tlcp-server-cert",
+		"",
+		"serve only TLCP, with the certificate pair in this PEM file; its keys lie beside it",
+	)
 	ca := c.Flags().String("tlcp-client-ca", "", "require TLCP client certificates from the CAs in this PEM file")
 	return func(address string, protector keyfile.Protector) (net.Listener, error) {
 		if *pair == "" && *ca != "" {

@@ -31,12 +31,18 @@ type serviceSettings struct {
 const signedSubject = "store"
 
 // signedFlags are the flags of `hutong store run` that its signature covers.
-var signedFlags = []string{"issuer", "font", "tls-certificate", "tls-key", "listen", "tlcp-server-cert", "tlcp-client-ca"}
+var signedFlags = []string{
+	"issuer", "font", "tls-certificate", "tls-key", "listen", "tlcp-server-cert", "tlcp-client-ca",
+}
 
 // signedService adds --sign-with to the finished store command, and checks the signature before the command runs. The signature covers
 // signedFlags, the CA file and the store's tokens.
 func signedService(c *cobra.Command) *cobra.Command {
-	keyFile := c.Flags().String("sign-with", "", "sign these settings with the province's keys/config.pem, print the pin and exit")
+	keyFile := c.Flags().String(
+		"sign-with",
+		"",
+		"sign these settings with the province's keys/config.pem, print the pin and exit",
+	)
 	serve := c.RunE
 	return cli.Does(c, func(args []string) error {
 		stem := filepath.Join(c.Flag("dir").Value.String(), signedSubject)
@@ -78,7 +84,10 @@ func (s serviceSettings) sign(c *cobra.Command, keyFile string) error {
 	if err != nil {
 		return err
 	}
-	statement := signedfile.Statement{Subject: s.Subject, Serial: signedfile.NextSerial(s.Serials, uint64(time.Now().UnixMilli()))}
+	statement := signedfile.Statement{
+		Subject: s.Subject,
+		Serial:  signedfile.NextSerial(s.Serials, uint64(time.Now().UnixMilli())),
+	}
 	if statement.Files, err = signedfile.Describe(filepath.Dir(s.Path), s.covered); err != nil {
 		return err
 	}

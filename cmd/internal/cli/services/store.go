@@ -36,12 +36,18 @@ func storeRun() *cobra.Command {
 	c.Long = `Serves sealed OFD files to the province's nodes as an adapter, in GB/T 36906 and in CertShare, until SIGINT or SIGTERM.
 add, list and remove need a stopped store. A running store accepts new files at POST /licences.`
 	listen := c.Flags().String("listen", "127.0.0.1:8200", "host:port; any address but loopback needs TLS")
-	issuers := c.Flags().StringArray("issuer", nil, "key directory of an authority, to seal copies of its licences; may be repeated")
+	issuers := c.Flags().StringArray(
+		"issuer",
+		nil,
+		"key directory of an authority, to seal copies of its licences; may be repeated",
+	)
 	fontPaths := cli.FontFlag(c)
 	certificate := c.Flags().String("tls-certificate", "", "PEM file with the server's certificate chain")
 	key := c.Flags().String("tls-key", "", "PEM file with the server's key")
 	c.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
-	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) { return listenPrivately(address, *certificate, *key) })
+	listenOn := tlcpServerFlags(c, func(address string) (net.Listener, error) {
+		return listenPrivately(address, *certificate, *key)
+	})
 	c.MarkFlagsMutuallyExclusive("tls-certificate", "tlcp-server-cert")
 	withStore(c, issuers, func(s *licencestore.Store, protector keyfile.Protector, _ []string) error {
 		if len(*issuers) > 0 {
@@ -75,7 +81,9 @@ func listenPrivately(address, certificate, key string) (net.Listener, error) {
 		return nil, err
 	}
 	if !resolved.IP.IsLoopback() {
-		return nil, errors.New("--listen: the answers are personal data; use a loopback address, or add --tls-certificate and --tls-key")
+		return nil, errors.New(
+			"--listen: the answers are personal data; use a loopback address, or add --tls-certificate and --tls-key",
+		)
 	}
 	return net.Listen("tcp", resolved.String())
 }
@@ -94,7 +102,11 @@ func loadTLSPair(certificate, key string) (tls.Certificate, error) {
 }
 
 // withStore adds --dir and runs action on the open store. issuers lists the key directories of its sealers.
-func withStore(c *cobra.Command, issuers *[]string, action func(s *licencestore.Store, protector keyfile.Protector, args []string) error) *cobra.Command {
+func withStore(
+	c *cobra.Command,
+	issuers *[]string,
+	action func(s *licencestore.Store, protector keyfile.Protector, args []string) error,
+) *cobra.Command {
 	dir := c.Flags().String("dir", ".", storeDirUsage)
 	return cli.Does(c, func(args []string) error {
 		protector, err := cli.ReadProtector(c)
@@ -134,12 +146,22 @@ func storeInit() *cobra.Command {
 			return err
 		}
 		token := filepath.Join(*dir, licencestore.NodeTokenFile)
-		return cli.Emitf(c, map[string]string{"dir": *dir, "tokenFile": token}, "created a store in %s; copy %s into the province's key directory as store-NAME.token, with the store's name in settings.yaml\n", *dir, token)
+		return cli.Emitf(
+			c,
+			map[string]string{"dir": *dir, "tokenFile": token},
+			"created a store in %s; copy %s into the province's key directory as store-NAME.token, with the store's name in settings.yaml\n",
+			*dir,
+			token,
+		)
 	})
 }
 
 func storeAdd() *cobra.Command {
-	c := cli.Command("add FILE...", cobra.MinimumNArgs(1), "Add sealed OFD originals, replacing those with the same identifiers")
+	c := cli.Command(
+		"add FILE...",
+		cobra.MinimumNArgs(1),
+		"Add sealed OFD originals, replacing those with the same identifiers",
+	)
 	return withStore(c, new([]string), func(s *licencestore.Store, _ keyfile.Protector, files []string) error {
 		cli.SayDir(c, c.Flag("dir").Value.String())
 		var added []query.Found
@@ -182,7 +204,11 @@ func storeRemove() *cobra.Command {
 }
 
 func storeCode() *cobra.Command {
-	c := cli.Command("code --start TEXT IDENTIFIER...", cobra.MinimumNArgs(1), "Make a live code for one holder's licences, as the province's app would")
+	c := cli.Command(
+		"code --start TEXT IDENTIFIER...",
+		cobra.MinimumNArgs(1),
+		"Make a live code for one holder's licences, as the province's app would",
+	)
 	c.Long = `Asks the running store for a code: the start and 32 hexadecimal digits. It works once, within 5 minutes, for whoever has it.`
 	dir := c.Flags().String("dir", ".", storeDirUsage)
 	start := cli.RequiredFlag(c, "start", "the start of the province's pattern for these codes")
@@ -195,7 +221,10 @@ func storeCode() *cobra.Command {
 		if err != nil {
 			return keydir.Remedy(err, "hutong store init")
 		}
-		code, err := licencestore.RequestCode(c.Context(), *url, string(token), licencestore.CodeRequest{Start: *start, Identifiers: identifiers})
+		code, err := licencestore.RequestCode(c.Context(), *url, string(token), licencestore.CodeRequest{
+			Start:       *start,
+			Identifiers: identifiers,
+		})
 		if err != nil {
 			return err
 		}

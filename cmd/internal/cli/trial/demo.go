@@ -16,18 +16,42 @@ import (
 func DemoCommand() *cobra.Command {
 	var serve, table, lines, gm bool
 	var keep string
-	c := cli.Command("demo", cobra.NoArgs, "Run three provinces of three nodes each, and issue, verify and revoke credentials")
+	c := cli.Command(
+		"demo",
+		cobra.NoArgs,
+		"Run three provinces of three nodes each, and issue, verify and revoke credentials",
+	)
 	c.Long = `Starts a national coordinator (2 of 3 keys) and three provinces: Shanghai 310000, Zhejiang 330000 and Guangdong 440000.
 Each province is a cluster of three processes with separate data directories, connected by TCP on loopback.
 Guangdong also runs a licence store, for a citizen who needs a copy at a counter in Shanghai.
 It tells a short story. The exit code is 1 if a verdict is unexpected.
 The licences are specimens, and a page on loopback plays the holder's phone.
 All files are in one temporary directory, which is removed at the end.`
-	c.Flags().BoolVar(&serve, "serve", false, "keep the provinces up until Ctrl-C to try the console (default on a terminal)")
-	c.Flags().StringVar(&keep, "documents", "", "directory in which to save valid, revoked and forged credentials to try")
-	c.Flags().BoolVar(&table, "table", false, "print every step with its verdict, reason and delay, and all nodes and tokens")
+	c.Flags().BoolVar(
+		&serve,
+		"serve",
+		false,
+		"keep the provinces up until Ctrl-C to try the console (default on a terminal)",
+	)
+	c.Flags().StringVar(
+		&keep,
+		"documents",
+		"",
+		"directory in which to save valid, revoked and forged credentials to try",
+	)
+	c.Flags().BoolVar(
+		&table,
+		"table",
+		false,
+		"print every step with its verdict, reason and delay, and all nodes and tokens",
+	)
 	c.Flags().BoolVar(&lines, "json", false, "print every step as one JSON object")
-	c.Flags().BoolVar(&gm, "gm", false, "use TLCP, key servers, certificates, and signed and encrypted files; then tamper with the files")
+	c.Flags().BoolVar(
+		&gm,
+		"gm",
+		false,
+		"use TLCP, key servers, certificates, and signed and encrypted files; then tamper with the files",
+	)
 	return cli.Does(c, func([]string) error {
 		binary, err := os.Executable()
 		if err != nil {

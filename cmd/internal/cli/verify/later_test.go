@@ -21,7 +21,11 @@ import (
 
 func TestLaterNode(t *testing.T) {
 	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
-	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}}))
+	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{
+		Sockets:  true,
+		Dir:      t.TempDir(),
+		Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}},
+	}))
 	t.Cleanup(func() { _ = f.Close() })
 	if err := errors.Join(f.PublishAll(t.Context()), f.WaitLists(t.Context(), f.Nodes()[0])); err != nil {
 		t.Fatal(err)
@@ -37,18 +41,36 @@ func TestLaterNode(t *testing.T) {
 	}{
 		{code, nil, cli.ExitDone, "VALID"},
 		{code, map[string]any{"result": "probable"}, cli.ExitIndeterminate, "INDETERMINATE"},
-		{"HT1:", map[string]any{"code": "new-reason", "step": 10, "outcome": "deferred"}, cli.ExitNotRead, "new-reason"},
+		{
+			"HT1:",
+			map[string]any{"code": "new-reason", "step": 10, "outcome": "deferred"},
+			cli.ExitNotRead,
+			"new-reason",
+		},
 	} {
 		later := httptest.NewServer(apitest.Later(node, c.values))
 		t.Cleanup(later.Close)
 		for _, args := range [][]string{{c.code}, {"--batch", "-"}} {
 			var out bytes.Buffer
-			exit := clitest.Run(Command(), append([]string{"verify", "--node", later.URL}, args...), strings.NewReader(c.code+"\n"), &out, &out)
-			if exit != c.exit || !strings.Contains(strings.ToUpper(out.String()), strings.ToUpper(c.shown)) || (c.exit != cli.ExitDone && strings.Contains(out.String(), "VALID")) {
-				t.Errorf("verify %.9s with %v: exit code %d, want %d and %s:\n%s", args[0], c.values, exit, c.exit, c.shown, &out)
+			exit := clitest.Run(
+				Command(),
+				append([]string{"verify", "--node", later.URL}, args...),
+				strings.NewReader(c.code+"\n"),
+				&out,
+				&out,
+			)
+			if exit != c.exit ||
+				!strings.Contains(strings.ToUpper(out.String()), strings.ToUpper(c.shown)) ||
+				(c.exit != cli.ExitDone && strings.Contains(out.String(), "VALID")) {
+				t.Errorf("verify %.9s with %v: exit code %d, want %d and %s:\n%s",
+					args[0], c.values, exit, c.exit, c.shown, &out)
 			}
 		}
-		feed := client.Feed{Client: trusttest.Must(client.New(later.URL, client.Config{})), Token: police.Token, Province: "310000"}
+		feed := client.Feed{
+			Client:   trusttest.Must(client.New(later.URL, client.Config{})),
+			Token:    police.Token,
+			Province: "310000",
+		}
 		if page, err := feed.Page(t.Context(), "", 0); err != nil || page.Next == "" {
 			t.Errorf("Page with %v = %+v, %v, want a cursor", c.values, page, err)
 		}

@@ -9,11 +9,17 @@ import (
 
 // LoginCommand returns `hutong login`.
 func LoginCommand() *cobra.Command {
-	c := cli.Command("login [--login FILE]", cobra.NoArgs, "Print a code that signs in to the console once, within two minutes")
+	c := cli.Command(
+		"login [--login FILE]",
+		cobra.NoArgs,
+		"Print a code that signs in to the console once, within two minutes",
+	)
 	node := cli.NodeFlag(c)
 	cli.OnlyLoginFlags(c)
 	return cli.Does(c, func([]string) error {
-		code, err := cli.CallNode(*node, func(n *client.Client) (string, error) { return client.ConsoleCode(c.Context(), n) })
+		code, err := cli.CallNode(*node, func(n *client.Client) (string, error) {
+			return client.ConsoleCode(c.Context(), n)
+		})
 		if err != nil {
 			return err
 		}

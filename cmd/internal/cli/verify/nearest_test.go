@@ -18,7 +18,11 @@ import (
 
 func TestSeveralAddresses(t *testing.T) {
 	grants := []trusttest.Grant{{ID: "police", Types: []string{"licence"}}}
-	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}}}))
+	f := trusttest.Must(nodetest.Start(t.Context(), nodetest.Plan{
+		Sockets:  true,
+		Dir:      t.TempDir(),
+		Clusters: []nodetest.ClusterPlan{{Province: "310000", Authorities: grants}},
+	}))
 	t.Cleanup(func() { _ = f.Close() })
 	if err := errors.Join(f.PublishAll(t.Context()), f.WaitLists(t.Context(), f.Nodes()[0])); err != nil {
 		t.Fatal(err)
@@ -39,7 +43,13 @@ func TestSeveralAddresses(t *testing.T) {
 		t.Setenv(nodeclient.RegionVariable, "")
 		t.Setenv(nodeclient.DiscoverVariable, "")
 		var out bytes.Buffer
-		exit := clitest.Run(Command(), append([]string{"verify", code}, strings.Fields(places.Replace(flags))...), nil, &out, &out)
+		exit := clitest.Run(
+			Command(),
+			append([]string{"verify", code}, strings.Fields(places.Replace(flags))...),
+			nil,
+			&out,
+			&out,
+		)
 		if (exit == cli.ExitDone) != works {
 			t.Errorf("verify %s: exit code %d, want success = %v:\n%s", flags, exit, works, &out)
 		}

@@ -47,7 +47,8 @@ func (p *progress) line(read int64, sum *batchSummary) string {
 	}
 	share := min(float64(read)/float64(p.size), 1)
 	done := int(share * progressBar)
-	return fmt.Sprintf("[%s%s] %3.0f %%  %s", strings.Repeat("=", done), strings.Repeat(" ", progressBar-done), 100*share, text)
+	return fmt.Sprintf("[%s%s] %3.0f %%  %s",
+		strings.Repeat("=", done), strings.Repeat(" ", progressBar-done), 100*share, text)
 }
 
 // end clears the line.

@@ -40,7 +40,9 @@ var operations = []operation{
 }
 
 // operationFlags are the flags that only some operations take.
-var operationFlags = []string{"holder-code", "type", "issuer", "field", "wanted", "out", "format", "until", "name", "number"}
+var operationFlags = []string{
+	"holder-code", "type", "issuer", "field", "wanted", "out", "format", "until", "name", "number",
+}
 
 // checkOperation checks the arguments and the flags of c against the operation that the first argument names.
 func checkOperation(c *cobra.Command, args []string) error {
@@ -54,7 +56,8 @@ func checkOperation(c *cobra.Command, args []string) error {
 	case op.arguments == 0:
 		return fmt.Errorf("%s takes no identifier; name the person with --name and --number", op.name)
 	default:
-		return fmt.Errorf("wrong number of arguments (%d); type `%s`", len(args), c.CommandPath()+" "+args[0]+" IDENTIFIER")
+		return fmt.Errorf("wrong number of arguments (%d); type `%s`",
+			len(args), c.CommandPath()+" "+args[0]+" IDENTIFIER")
 	}
 	for _, name := range operationFlags {
 		if c.Flags().Changed(name) && !slices.Contains(slices.Concat(op.needs, op.takes), name) {
@@ -68,7 +71,11 @@ func checkOperation(c *cobra.Command, args []string) error {
 // QueryCommand returns `hutong query`.
 func QueryCommand() *cobra.Command {
 	var q api.Query
-	c := cli.Command("query OPERATION [IDENTIFIER]", checkOperation, "Ask a credential's home province for its status, fields or a copy, or check an identity")
+	c := cli.Command(
+		"query OPERATION [IDENTIFIER]",
+		checkOperation,
+		"Ask a credential's home province for its status, fields or a copy, or check an identity",
+	)
 	c.Long = `Asks a credential's home province. The operations are:
   status IDENTIFIER: the status of a credential
   compare IDENTIFIER --field NAME=VALUE: whether fields are those of a credential
@@ -80,13 +87,25 @@ func QueryCommand() *cobra.Command {
 		c.ValidArgs = append(c.ValidArgs, string(op.name))
 	}
 	f := c.Flags()
-	cli.ParsedFlag(c, &q.Province, trust.ParseProvince, "province", "", "home province (default: the one that lists the issuer)")
+	cli.ParsedFlag(
+		c,
+		&q.Province,
+		trust.ParseProvince,
+		"province",
+		"",
+		"home province (default: the one that lists the issuer)",
+	)
 	f.StringVar(&q.Purpose, "purpose", "", "the matter for which you ask")
 	f.StringVar(&q.Matter.Code, "matter-code", "", "the code of the matter (事项编码); some stores demand it")
 	f.StringVar(&q.Matter.Name, "matter-name", "", "the name of the matter")
 	f.StringVar(&q.Case, "case", "", "your number of the case (办件编号)")
 	f.StringVar(&q.HolderCode, "holder-code", "", "the holder's code; not needed with a right by law")
-	f.StringVar(&q.Type, "type", "", "name or code of the credential type; IDENTIFIER is then the home province's own number of the licence")
+	f.StringVar(
+		&q.Type,
+		"type",
+		"",
+		"name or code of the credential type; IDENTIFIER is then the home province's own number of the licence",
+	)
 	f.StringVar(&q.Issuer, "issuer", "", "with --type: the issuer's credit code; needed with a holder's code")
 	f.StringToStringVar(&q.Fields, "field", nil, "NAME=VALUE, with a long name of GB/T 36903; repeatable")
 	f.StringSliceVar(&q.Wanted, "wanted", nil, "long names of GB/T 36903 (default: all)")
@@ -176,11 +195,16 @@ func emitAnswer(c *cobra.Command, a api.Answer) error {
 	switch {
 	case err != nil:
 		return err
-	case a.Outcome == query.TryLater || a.Outcome == query.Limited || a.Outcome == query.NotProvided || a.Outcome == query.Malformed:
+	case a.Outcome == query.TryLater ||
+		a.Outcome == query.Limited ||
+		a.Outcome == query.NotProvided ||
+		a.Outcome == query.Malformed:
 		return cli.ResultError(cli.ExitCouldNotRun)
 	case a.Outcome == query.NotAllowed || a.Match == query.Different || query.NotInForce(a.Status):
 		return cli.ResultError(cli.ExitRefused)
-	case a.Outcome != query.Answered || (a.Status != "" && a.Status != query.Active) || (a.Match != "" && a.Match != query.Same):
+	case a.Outcome != query.Answered ||
+		(a.Status != "" && a.Status != query.Active) ||
+		(a.Match != "" && a.Match != query.Same):
 		return cli.ResultError(cli.ExitIndeterminate)
 	}
 	return nil

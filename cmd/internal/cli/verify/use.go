@@ -25,14 +25,22 @@ import (
 
 // UseCommand returns `hutong use`.
 func UseCommand() *cobra.Command {
-	c := cli.Command("use [FILE | URL…]", cobra.ArbitraryArgs, "Remember the nodes, CA and token for later commands, or show what is remembered")
+	c := cli.Command(
+		"use [FILE | URL…]",
+		cobra.ArbitraryArgs,
+		"Remember the nodes, CA and token for later commands, or show what is remembered",
+	)
 	c.Long = `With FILE, a profile from the province's operator, it keeps a copy that only you can read. With URL, it makes a profile.
 Either way it also remembers --cacert, --token-file, --tlcp-cert, --login, --login-province, --region and --discover. It calls no node.
 A command takes its flags first, then the environment, and then this profile.
 An operator's commands also find hutong.profile in a province's key directory.
 A profile's token and CA are used only for the profile's own nodes.`
 	forget := c.Flags().Bool("forget", false, "delete the remembered profile")
-	c.Flags().String("name", "", "the name under which commands show the profile (default: that in FILE, or the host of URL)")
+	c.Flags().String(
+		"name",
+		"",
+		"the name under which commands show the profile (default: that in FILE, or the host of URL)",
+	)
 	c.Flags().String("token-file", "", "file with the access token to remember")
 	c.Flags().String("login", "", "the certificate with which to sign requests; its key lies beside it")
 	c.Flags().String("login-province", "", "code of the nodes' province, which signed requests name")
@@ -40,8 +48,11 @@ A profile's token and CA are used only for the profile's own nodes.`
 		switch {
 		case *forget && len(args) > 0:
 			return errors.New("--forget takes no argument; type `hutong use --forget`")
-		case len(args) == 0 && slices.ContainsFunc(profileFlags, func(f profileFlag) bool { return c.Flags().Changed(f.name) }):
-			return errors.New("name the profile or the node that these flags are for: `hutong use FILE` or `hutong use URL`")
+		case len(args) == 0 &&
+			slices.ContainsFunc(profileFlags, func(f profileFlag) bool { return c.Flags().Changed(f.name) }):
+			return errors.New(
+				"name the profile or the node that these flags are for: `hutong use FILE` or `hutong use URL`",
+			)
 		case *forget:
 			return forgetProfile(c)
 		case len(args) > 0:
@@ -80,7 +91,8 @@ var profileFlags = []profileFlag{
 	}},
 	{"cacert", func(p *profile.Profile, file string) error {
 		text, err := os.ReadFile(file)
-		if p.CA = strings.TrimPrefix(string(text), "\ufeff"); err == nil && p.CA == "" { // it would select the system's CAs
+		// it would select the system's CAs
+		if p.CA = strings.TrimPrefix(string(text), "\ufeff"); err == nil && p.CA == "" {
 			return fmt.Errorf("%s is empty; name a file with a certificate", file)
 		}
 		return err
@@ -144,7 +156,8 @@ func profileOf(c *cobra.Command, args []string) (*profile.Profile, error) {
 	}
 	p, err := profile.Read(args[0])
 	if err == nil && info != nil && p.Token != "" && profile.OthersCanRead(info) {
-		cli.Stderr(c).Printf("warning: other users can read the token in %s; delete that file or give it mode 600\n", args[0])
+		cli.Stderr(c).Printf("warning: other users can read the token in %s; delete that file or give it mode 600\n",
+			args[0])
 	}
 	return p, err
 }

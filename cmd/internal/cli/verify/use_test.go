@@ -46,7 +46,13 @@ func run(t *testing.T, line string) string {
 		return err
 	})
 	var out strings.Builder
-	cli.Run(cli.Root(c, UseCommand(), Command(), QueryCommand()), append([]string{"--lang=en"}, args...), nil, &out, &out)
+	cli.Run(
+		cli.Root(c, UseCommand(), Command(), QueryCommand()),
+		append([]string{"--lang=en"}, args...),
+		nil,
+		&out,
+		&out,
+	)
 	return out.String()
 }
 
@@ -79,8 +85,21 @@ func TestProfiles(t *testing.T) {
 		}
 	}
 	places := strings.NewReplacer(
-		"OWN_AS_HTTP", "http://"+own.Listener.Addr().String(), "OWN_BY_NAME", strings.Replace(own.URL, "127.0.0.1", "localhost", 1),
-		"PLAIN_AS_HTTPS", "https://"+plain.Listener.Addr().String(), "OWN", own.URL, "OTHER", other.URL, "PLAIN", plain.URL, "GONE", gone.URL)
+		"OWN_AS_HTTP",
+		"http://"+own.Listener.Addr().String(),
+		"OWN_BY_NAME",
+		strings.Replace(own.URL, "127.0.0.1", "localhost", 1),
+		"PLAIN_AS_HTTPS",
+		"https://"+plain.Listener.Addr().String(),
+		"OWN",
+		own.URL,
+		"OTHER",
+		other.URL,
+		"PLAIN",
+		plain.URL,
+		"GONE",
+		gone.URL,
+	)
 	for _, step := range [][2]string{
 		{"use", "no profile is in effect"},
 		{"backup", "no node is known; run `hutong use FILE`"},
@@ -99,7 +118,10 @@ func TestProfiles(t *testing.T) {
 		{"HUTONG_NODE=PLAIN backup", "goes only to its own nodes"},
 		{"backup --node OWN --node OTHER --cacert ca.pem", "goes only to its own nodes"},
 		{"backup --node OTHER --token-file token", "OTHER: its certificate is not from a trusted CA"},
-		{"HUTONG_NODE=PLAIN backup --node OTHER --token-file token --cacert ca.pem", "at node OTHER\nother got Bearer secret-2"},
+		{
+			"HUTONG_NODE=PLAIN backup --node OTHER --token-file token --cacert ca.pem",
+			"at node OTHER\nother got Bearer secret-2",
+		},
 
 		{"backup --token-file token --node OWN_AS_HTTP", "write https:// in its address"},
 		{"backup --token-file token --node PLAIN_AS_HTTPS", "write http:// in its address"},

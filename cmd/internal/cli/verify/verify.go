@@ -52,21 +52,78 @@ func Command(subcommands ...*cobra.Command) *cobra.Command {
 	c.AddCommand(subcommands...)
 	f := c.Flags()
 	flags.addSource(c)
-	f.StringArrayVar(&flags.subjectKeys, "subject-key", nil, "with --registry: a province's subject key file, for credentials that have only an identifier; may be repeated")
-	f.StringVar(&batch, "batch", "", "file with one credential per line, as text or {\"credential\", \"id\", …}; - for standard input")
+	f.StringArrayVar(
+		&flags.subjectKeys,
+		"subject-key",
+		nil,
+		"with --registry: a province's subject key file, for credentials that have only an identifier; may be repeated",
+	)
+	f.StringVar(
+		&batch,
+		"batch",
+		"",
+		"file with one credential per line, as text or {\"credential\", \"id\", …}; - for standard input",
+	)
 	cli.TimeFlag(c, &flags.request.ValidAt, "at", "verify as of this time, such as 2026-11-22T08:00:00Z (default: now)")
-	f.StringVar(&flags.request.As, "as", "", "zip, eml or json: verify the credential inside such a file (default: the file's extension)")
+	f.StringVar(
+		&flags.request.As,
+		"as",
+		"",
+		"zip, eml or json: verify the credential inside such a file (default: the file's extension)",
+	)
 	f.BoolVar(&flags.request.AcceptStale, "accept-stale", false, "accept stale data within the grace period")
-	f.BoolVar(&flags.request.Disclose, "disclose", false, "also show the signed fields, which are personal data; this leaves a record")
-	cli.ParsedFlag(c, &page, svgPath, "page", "", "like --disclose, and draw the pages into OUT.svg, OUT-2.svg and so on; a PDF's signed revision goes to OUT.sealed.pdf")
-	f.StringVar(&flags.record, "record", "", "with --registry: file to which each disclosure is appended (default: the registry's name with .disclosures)")
-	f.StringVar(&flags.request.Purpose, "purpose", "", "send a province's own code to its home, for this matter; needs a requester's token")
-	f.StringVar(&flags.tokenFile, "token-file", "", "file with the requester's access token, which names the office in the record of use (default with --purpose: $HUTONG_TOKEN, or the profile)")
-	f.StringVar(&flags.request.Province, "province", "", "require this issuing province; it names the home of a code that is ambiguous")
-	f.StringVar(&flags.request.Pattern, "pattern", "", "with --purpose: the code's pattern, if its home has several that fit")
+	f.BoolVar(
+		&flags.request.Disclose,
+		"disclose",
+		false,
+		"also show the signed fields, which are personal data; this leaves a record",
+	)
+	cli.ParsedFlag(
+		c,
+		&page,
+		svgPath,
+		"page",
+		"",
+		"like --disclose, and draw the pages into OUT.svg, OUT-2.svg and so on; a PDF's signed revision goes to OUT.sealed.pdf",
+	)
+	f.StringVar(
+		&flags.record,
+		"record",
+		"",
+		"with --registry: file to which each disclosure is appended (default: the registry's name with .disclosures)",
+	)
+	f.StringVar(
+		&flags.request.Purpose,
+		"purpose",
+		"",
+		"send a province's own code to its home, for this matter; needs a requester's token",
+	)
+	f.StringVar(
+		&flags.tokenFile,
+		"token-file",
+		"",
+		"file with the requester's access token, which names the office in the record of use (default with --purpose: $HUTONG_TOKEN, or the profile)",
+	)
+	f.StringVar(
+		&flags.request.Province,
+		"province",
+		"",
+		"require this issuing province; it names the home of a code that is ambiguous",
+	)
+	f.StringVar(
+		&flags.request.Pattern,
+		"pattern",
+		"",
+		"with --purpose: the code's pattern, if its home has several that fit",
+	)
 	f.StringVar(&flags.request.Type, "type", "", "require a credential of this type, by its name or code")
 	f.StringVar(&flags.request.HolderName, "holder-name", "", "require a holder with this name")
-	f.StringVar(&flags.request.HolderNumber, "holder-number", "", "require a holder with this citizen's number or credit code")
+	f.StringVar(
+		&flags.request.HolderNumber,
+		"holder-number",
+		"",
+		"require a holder with this citizen's number or credit code",
+	)
 	c.MarkFlagsMutuallyExclusive("purpose", "registry")
 	c.MarkFlagsMutuallyExclusive("purpose", "batch")
 	c.MarkFlagsMutuallyExclusive("page", "batch")
@@ -150,7 +207,12 @@ func (ask verdictSource) about(c *cobra.Command, q verdict.Request, argument str
 }
 
 func unreadable(q verdict.Request, err error) *disclosure.Showing {
-	return &disclosure.Showing{Verdict: verdict.Unreadable(nil, err, verdict.Input{Now: cli.Now(), Request: verdict.Request{ValidAt: q.ValidAt}})}
+	return &disclosure.Showing{
+		Verdict: verdict.Unreadable(nil, err, verdict.Input{
+			Now:     cli.Now(),
+			Request: verdict.Request{ValidAt: q.ValidAt},
+		}),
+	}
 }
 
 // judge returns the source of verdicts. The caller must call done.
@@ -169,7 +231,8 @@ func (flags *verifyFlags) judge(c *cobra.Command) (ask verdictSource, done func(
 		return nil, nil, err
 	}
 	ask = func(ctx context.Context, q verdict.Request, page int) (*disclosure.Showing, error) {
-		if kind := formats.MediaType(q.Credential); kind == formats.UnknownType || kind == formats.PDFType { // never upload a file that contains no credential
+		// never upload a file that contains no credential
+		if kind := formats.MediaType(q.Credential); kind == formats.UnknownType || kind == formats.PDFType {
 			_, err := formats.ReadAs(q.Credential, q.As, budget.New(verdict.MaxWork, ctx.Done()))
 			if err != nil && (q.Purpose == "" || !errors.As(err, new(credential.Foreign))) { // a binary code
 				return unreadable(q, err), nil

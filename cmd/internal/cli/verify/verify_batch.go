@@ -91,9 +91,11 @@ func verifyBatch(c *cobra.Command, file string, flags *verifyFlags) (err error) 
 		return err
 	}
 	if err := cmp.Or(aborted, scan.Err()); err != nil { // no summary: it would look like that of a whole batch
-		return fmt.Errorf("the batch was cut off; line %d and all later lines were not verified: %v", sum.Lines+1, err) // not %w: it is no verdict
+		// not %w: it is no verdict
+		return fmt.Errorf("the batch was cut off; line %d and all later lines were not verified: %v", sum.Lines+1, err)
 	}
-	cli.Stderr(c).Printf("%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n", sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
+	cli.Stderr(c).Printf("%d lines: %d valid, %d invalid, %d indeterminate, %d not read, %d not verified\n",
+		sum.Lines, sum.Valid, sum.Invalid, sum.Indeterminate, sum.NotRead, sum.Errors)
 	if sum.worst == cli.ExitDone {
 		return nil
 	}
@@ -115,7 +117,14 @@ func judgeLines(c *cobra.Command, flags *verifyFlags, lines io.Reader) (io.ReadC
 	}
 	responses, out := io.Pipe()
 	records := flags.recordFile()
-	verifier := verify.Verifier{View: held.View(), Status: held.Status(), SubjectKeys: keys, Now: cli.Now, Records: records} // that of POST /v1/verify/batch
+	// that of POST /v1/verify/batch
+	verifier := verify.Verifier{
+		View:        held.View(),
+		Status:      held.Status(),
+		SubjectKeys: keys,
+		Now:         cli.Now,
+		Records:     records,
+	}
 	go func() {
 		err := verifier.VerifyLines(c.Context(), flags.request, lines, out)
 		_ = out.CloseWithError(cmp.Or(err, records.err(), held.Close()))

@@ -27,8 +27,18 @@ import (
 // addSource adds the flags that select a node or a mirror's folder. The action calls chooseSource first.
 func (flags *verifyFlags) addSource(c *cobra.Command) {
 	nodeclient.Flag(c.Flags(), &flags.node, cli.NodeUsage)
-	c.Flags().StringVar(&flags.registry, "registry", "", "verify offline with the data directory of a mirror, instead of a node")
-	c.Flags().StringVar(&flags.national, "national", "", "with --registry: the digest of the national list from which the mirror must have started")
+	c.Flags().StringVar(
+		&flags.registry,
+		"registry",
+		"",
+		"verify offline with the data directory of a mirror, instead of a node",
+	)
+	c.Flags().StringVar(
+		&flags.national,
+		"national",
+		"",
+		"with --registry: the digest of the national list from which the mirror must have started",
+	)
 	c.MarkFlagsMutuallyExclusive("node", "registry")
 }
 
@@ -58,7 +68,9 @@ func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *k
 	var pin trust.Digest
 	if c.Flags().Changed("national") { // an empty variable in a script must not switch the check off
 		if pin, err = trust.ParseDigest(flags.national); err != nil || pin.IsZero() {
-			return nil, nil, fmt.Errorf("--national: want the digest of a national list, 64 hexadecimal digits; `hutong national sign` prints it")
+			return nil, nil, fmt.Errorf(
+				"--national: want the digest of a national list, 64 hexadecimal digits; `hutong national sign` prints it",
+			)
 		}
 	}
 	keys, err := flags.loadSubjectKeys(c)
@@ -71,7 +83,8 @@ func (flags *verifyFlags) openFolder(c *cobra.Command) (_ *folder.Registry, _ *k
 	}
 	if oldest, newest := held.Signed(); oldest != 0 {
 		age := func(t trust.Time) string { return (time.Duration(cli.Now()-t) * time.Second).String() }
-		cli.Stderr(c).Printf("hutong: age of the data: %s for the newest province, %s for the oldest\n", age(newest), age(oldest))
+		cli.Stderr(c).Printf("hutong: age of the data: %s for the newest province, %s for the oldest\n",
+			age(newest), age(oldest))
 	}
 	return held, keys, nil
 }
@@ -85,7 +98,11 @@ func (flags *verifyFlags) offlineJudge(c *cobra.Command) (verdictSource, func(),
 	records := flags.recordFile()
 	return func(ctx context.Context, in verdict.Request, page int) (*disclosure.Showing, error) {
 		in.Disclose = in.Disclose || page > 0
-		v := held.Judge(in.Credential, verdict.Input{Budget: budget.New(verdict.MaxWork, ctx.Done()), Now: cli.Now(), Request: in})
+		v := held.Judge(in.Credential, verdict.Input{
+			Budget:  budget.New(verdict.MaxWork, ctx.Done()),
+			Now:     cli.Now(),
+			Request: in,
+		})
 		if v.Has(verdict.SubjectKeyMissing) {
 			keys.explain(c)
 		}
@@ -117,7 +134,9 @@ func (k *keyring) explain(c *cobra.Command) {
 		cli.Stderr(c).Printf("hutong: the mirror's key cannot be used: %s\n", phrase.Message(cli.Message(err)))
 		return
 	}
-	cli.Stderr(c).Printf("hutong: the mirror has no subject key of this province; pass it with --subject-key, or ask a node\n")
+	cli.Stderr(c).Printf(
+		"hutong: the mirror has no subject key of this province; pass it with --subject-key, or ask a node\n",
+	)
 }
 
 func (flags *verifyFlags) loadSubjectKeys(c *cobra.Command) (*keyring, error) {

@@ -13,7 +13,11 @@ import (
 
 // describeHome adds what the home province said about its code.
 func describeHome(w i18n.Printer, about *cli.Table, h *verdict.HomeAnswer) {
-	about.Field("basis", phrase.New("the answer of %s to query %s", w.Pick(h.ProvinceZH, cmp.Or(h.ProvinceEN, string(h.Province))), h.Query))
+	about.Field(
+		"basis",
+		phrase.New("the answer of %s to query %s",
+			w.Pick(h.ProvinceZH, cmp.Or(h.ProvinceEN, string(h.Province))), h.Query),
+	)
 	if h.Match != "" {
 		about.Field("  match", string(h.Match))
 	}

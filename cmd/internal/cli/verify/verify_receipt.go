@@ -32,8 +32,11 @@ var receiptOutcomes = map[receipt.Outcome]struct {
 
 func verifyReceiptCommand() *cobra.Command {
 	var flags verifyFlags
-	c := cli.Command("receipt FILE|-", cobra.ExactArgs(1),
-		"Check a receipt, as a file or a photo of its code; exit code 0 confirmed, 1 refused, 2 indeterminate, 4 not read")
+	c := cli.Command(
+		"receipt FILE|-",
+		cobra.ExactArgs(1),
+		"Check a receipt, as a file or a photo of its code; exit code 0 confirmed, 1 refused, 2 indeterminate, 4 not read",
+	)
 	flags.addSource(c)
 	return cli.Does(c, func(args []string) error {
 		if err := flags.chooseSource(c); err != nil {
@@ -61,7 +64,9 @@ func verifyReceiptCommand() *cobra.Command {
 // knows that a newer one exists.
 func (flags *verifyFlags) checkReceipt(c *cobra.Command, data string) (*receipt.Finding, *national.List, error) {
 	if flags.registry == "" {
-		out, err := cli.CallNode(flags.node, func(n *client.Client) (*receipt.Finding, error) { return n.CheckReceipt(c.Context(), data) })
+		out, err := cli.CallNode(flags.node, func(n *client.Client) (*receipt.Finding, error) {
+			return n.CheckReceipt(c.Context(), data)
+		})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -89,7 +94,9 @@ func (flags *verifyFlags) nationalList(c *cobra.Command) (*national.List, error)
 		}
 		return &held.View().National.List, held.Close()
 	}
-	return cli.CallNode(flags.node, func(n *client.Client) (*national.List, error) { return cli.NationalListOf(c.Context(), n) })
+	return cli.CallNode(flags.node, func(n *client.Client) (*national.List, error) {
+		return cli.NationalListOf(c.Context(), n)
+	})
 }
 
 func printReceipt(w i18n.Printer, types national.Catalogue, out receipt.Finding) {
@@ -98,7 +105,8 @@ func printReceipt(w i18n.Printer, types national.Catalogue, out receipt.Finding)
 		cli.Indented(w, 2, "%s", phrase.Message(out.Detail))
 	}
 	if b := out.Batch; b != nil {
-		w.Printf("%s logged batch %d of authority %s at position %d, at %s\n  %s\n", b.Province, b.Number, b.Authority, b.Position, b.Recorded, b.Digest)
+		w.Printf("%s logged batch %d of authority %s at position %d, at %s\n  %s\n",
+			b.Province, b.Number, b.Authority, b.Position, b.Recorded, b.Digest)
 	}
 	r := out.Receipt
 	if r == nil {

@@ -20,14 +20,22 @@ import (
 )
 
 func TestVerifyReceipt(t *testing.T) {
-	f := trusttest.Must(nodetest.New(nodetest.Plan{Sockets: true, Dir: t.TempDir(), Clusters: []nodetest.ClusterPlan{{Province: "310000"}}}))
+	f := trusttest.Must(nodetest.New(nodetest.Plan{
+		Sockets:  true,
+		Dir:      t.TempDir(),
+		Clusters: []nodetest.ClusterPlan{{Province: "310000"}},
+	}))
 	t.Cleanup(func() { _ = f.Close() })
 	if err := errors.Join(f.Start(), f.PublishNational(t.Context())); err != nil {
 		t.Fatal(err)
 	}
 	url := f.Nodes()[0].Client.Base()
 	ask := func(want int) (signed api.SignedVerdict) {
-		response := trusttest.Must(http.Post(url+"/v1/verify/receipt", "text/plain", strings.NewReader("no credential")))
+		response := trusttest.Must(http.Post(
+			url+"/v1/verify/receipt",
+			"text/plain",
+			strings.NewReader("no credential"),
+		))
 		defer response.Body.Close()
 		if err := json.NewDecoder(response.Body).Decode(&signed); err != nil || response.StatusCode != want {
 			t.Fatalf("asking for a receipt: %s, %v, want %d", response.Status, err, want)
@@ -38,7 +46,13 @@ func TestVerifyReceipt(t *testing.T) {
 	check := func(input []byte, wantCode int, wantText string) {
 		t.Helper()
 		var out bytes.Buffer
-		code := clitest.Run(Command(), append([]string{"verify", "receipt", "-"}, source...), bytes.NewReader(input), &out, &out)
+		code := clitest.Run(
+			Command(),
+			append([]string{"verify", "receipt", "-"}, source...),
+			bytes.NewReader(input),
+			&out,
+			&out,
+		)
 		if code != wantCode || !strings.Contains(out.String(), wantText) {
 			t.Errorf("exit code %d, want %d and %q in:\n%s", code, wantCode, wantText, &out)
 		}
@@ -54,15 +68,20 @@ func TestVerifyReceipt(t *testing.T) {
 	check(genuine[:100], cli.ExitNotRead, "RECEIPT NOT READ")
 
 	dir := t.TempDir()
-	err := errors.Join(f.PublishAll(t.Context()), nodetest.Until(t.Context(), "the folder has a head", func() (bool, error) {
-		return f.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
-	}))
+	err := errors.Join(
+		f.PublishAll(t.Context()),
+		nodetest.Until(t.Context(), "the folder has a head", func() (bool, error) {
+			return f.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
+		}),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
 	listed := f.Chain[0].Provinces[0].HeadKeys
 	f.NextNational(func(l *national.List) {
-		l.Provinces[0].HeadKeys = []national.Key{trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, "310000"))}
+		l.Provinces[0].HeadKeys = []national.Key{
+			trusttest.Must(national.NewKey(trusttest.NewKey(), national.RoleHead, "310000")),
+		}
 	})
 	if err := f.PublishNational(t.Context()); err != nil {
 		t.Fatal(err)
@@ -80,9 +99,13 @@ func TestVerifyReceipt(t *testing.T) {
 		l.Provinces[0].HeadKeys = listed
 		l.NextUpdate = l.Issued + 1
 	})
-	err = errors.Join(f.PublishNational(t.Context()), nodetest.Until(t.Context(), "the folder has the outdated list", func() (bool, error) {
-		return cli.Now() > f.Chain[2].NextUpdate && f.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
-	}))
+	err = errors.Join(
+		f.PublishNational(t.Context()),
+		nodetest.Until(t.Context(), "the folder has the outdated list", func() (bool, error) {
+			return cli.Now() > f.Chain[2].NextUpdate &&
+				f.FillFolder(t.Context(), url, f.Chain[0].Digest, dir) == nil, nil
+		}),
+	)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,10 @@ func (f *recordFile) Judged(v *verdict.Verdict, _ string) {
 	defer f.mu.Unlock()
 	if err := f.add(record); err != nil {
 		v.Withhold()
-		f.failed = cmp.Or(f.failed, fmt.Errorf("nothing is disclosed without a record; choose another file with --record: %w", err))
+		f.failed = cmp.Or(
+			f.failed,
+			fmt.Errorf("nothing is disclosed without a record; choose another file with --record: %w", err),
+		)
 	}
 }
 

@@ -27,7 +27,11 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 		cli.Indented(w, 2, "Disputed since %s. This does not change the result.", since)
 	}
 	if v.NotFresh && v.Result != verdict.Invalid {
-		cli.Indented(w, 2, "The address that answered is not fresh, and may have missed a recent revocation. Ask another address too.")
+		cli.Indented(
+			w,
+			2,
+			"The address that answered is not fresh, and may have missed a recent revocation. Ask another address too.",
+		)
 	}
 	var about cli.Table
 	c := v.Credential
@@ -54,7 +58,10 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	}
 	if i := v.Issuer; i != nil {
 		about.Field("issuer", issuerName(w.Language, i))
-		about.Field("  authority", phrase.New("%s, anchor %s of %s, %s", i.Authority, i.Anchor, i.Province, phrase.Word(i.Status)))
+		about.Field(
+			"  authority",
+			phrase.New("%s, anchor %s of %s, %s", i.Authority, i.Anchor, i.Province, phrase.Word(i.Status)),
+		)
 	}
 	if c := v.Claimed; c != nil {
 		describeClaimed(&about, c)
@@ -71,7 +78,11 @@ func printVerdict(w i18n.Printer, v *verdict.Verdict) {
 	var steps cli.Table
 	for _, c := range v.Checks {
 		outcome := string(c.Outcome)
-		steps.Row(fmt.Sprintf("  %d %s", c.Step, w.Pick(cmp.Or(stepWords[c.Step], c.Name), c.Name)), w.Pick(cmp.Or(outcomeWords[c.Outcome], outcome), outcome), c.Code)
+		steps.Row(
+			fmt.Sprintf("  %d %s", c.Step, w.Pick(cmp.Or(stepWords[c.Step], c.Name), c.Name)),
+			w.Pick(cmp.Or(outcomeWords[c.Outcome], outcome), outcome),
+			c.Code,
+		)
 	}
 	steps.Print(w)
 }

@@ -20,8 +20,16 @@ func TestVerdictFitsTheScreen(t *testing.T) {
 	v := &verdict.Verdict{
 		Result:  verdict.Indeterminate,
 		ValidAt: 1_800_000_000,
-		Reasons: []verdict.Reason{{Code: "file-status-not-stated", ZH: long, EN: strings.Repeat("words ", 40), Detail: strings.Repeat("x", 200)}},
-		Checks:  []verdict.Check{{Step: 1, Name: "structure", Outcome: verdict.Passed}, {Step: 8, Name: "status", Outcome: verdict.Unknown, Code: "file-status-not-stated"}},
+		Reasons: []verdict.Reason{{
+			Code:   "file-status-not-stated",
+			ZH:     long,
+			EN:     strings.Repeat("words ", 40),
+			Detail: strings.Repeat("x", 200),
+		}},
+		Checks: []verdict.Check{
+			{Step: 1, Name: "structure", Outcome: verdict.Passed},
+			{Step: 8, Name: "status", Outcome: verdict.Unknown, Code: "file-status-not-stated"},
+		},
 		Credential: &verdict.Credential{
 			Format:       "HT1",
 			Type:         strings.Repeat("1", 64),
@@ -31,7 +39,13 @@ func TestVerdictFitsTheScreen(t *testing.T) {
 			Expires:      1_900_000_000,
 			Face:         []verdict.Claim{{Name: "姓名", Value: long}},
 		},
-		Issuer: &verdict.Issuer{Province: "650000", Anchor: strings.Repeat("a", 64), Name: long, Authority: strings.Repeat("9", 64), Status: "granted"},
+		Issuer: &verdict.Issuer{
+			Province:  "650000",
+			Anchor:    strings.Repeat("a", 64),
+			Name:      long,
+			Authority: strings.Repeat("9", 64),
+			Status:    "granted",
+		},
 		Evidence: verdict.Evidence{
 			NationalList: 1 << 50,
 			TrustList:    &verdict.ListVersion{Version: 1 << 50},
@@ -54,7 +68,9 @@ func TestClaimsAreNotTranslated(t *testing.T) {
 	t.Setenv("HUTONG_LANG", "zh")
 	c := cli.Root()
 	c.SetOut(&b)
-	printVerdict(cli.Stdout(c), &verdict.Verdict{Credential: &verdict.Credential{Face: []verdict.Claim{{Name: "address", Value: "no leader"}}}})
+	printVerdict(cli.Stdout(c), &verdict.Verdict{
+		Credential: &verdict.Credential{Face: []verdict.Claim{{Name: "address", Value: "no leader"}}},
+	})
 	for _, want := range []string{"\n证照", "address  no leader"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, &b)
@@ -88,7 +104,12 @@ func TestResultsInChinese(t *testing.T) {
 
 func TestAnswerInChinese(t *testing.T) {
 	t.Setenv("HUTONG_LANG", "zh")
-	for status, want := range map[string]string{"active": "有效", "suspended": "已暂扣", "revoked": "已吊销", "not-yet-valid": "尚未生效"} {
+	for status, want := range map[string]string{
+		"active":        "有效",
+		"suspended":     "已暂扣",
+		"revoked":       "已吊销",
+		"not-yet-valid": "尚未生效",
+	} {
 		var b strings.Builder
 		c := cli.Root()
 		a := api.Answer{}

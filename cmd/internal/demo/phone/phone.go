@@ -86,7 +86,11 @@ func Open(c Config) (*Server, error) {
 	}
 	const secretLength = 16 // 80 bits
 	base := "/" + strings.ToLower(rand.Text()[:secretLength])
-	s := &Server{URL: fmt.Sprintf("http://localhost:%d%s/", listener.Addr().(*net.TCPAddr).Port, base), config: c, done: make(chan struct{})}
+	s := &Server{
+		URL:    fmt.Sprintf("http://localhost:%d%s/", listener.Addr().(*net.TCPAddr).Port, base),
+		config: c,
+		done:   make(chan struct{}),
+	}
 	mux := http.NewServeMux()
 	mux.Handle("GET "+console.Path, console.New()) // the page uses its style sheet and modules
 	mux.Handle(base+"/", http.StripPrefix(base, s.routes()))

@@ -30,7 +30,11 @@ type context struct {
 // CompressLevel compresses src into dst, or into new memory where dst is too short. level is that of the C library.
 func (c *context) CompressLevel(dst, src []byte, level int) (_ []byte, err error) {
 	if c.encoder == nil || c.level != level {
-		c.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(level)), zstd.WithEncoderConcurrency(1))
+		c.encoder, err = zstd.NewWriter(
+			nil,
+			zstd.WithEncoderLevel(zstd.EncoderLevelFromZstd(level)),
+			zstd.WithEncoderConcurrency(1),
+		)
 		if err != nil {
 			return nil, err
 		}

@@ -8,7 +8,9 @@ import (
 	"github.com/hutong-project/hutong/trust/encoding/charset"
 )
 
-var errCharset = errors.New("文本不是所声明的编码，请在 Content-Type 中写明 charset the text is not in the declared encoding; state the charset in Content-Type")
+var errCharset = errors.New(
+	"文本不是所声明的编码，请在 Content-Type 中写明 charset the text is not in the declared encoding; state the charset in Content-Type",
+)
 
 // charsetParameter also fits the malformed types that clients send.
 var charsetParameter = regexp.MustCompile(`(?i)\bcharset\s*=\s*"?([\w-]+)`)

@@ -99,8 +99,13 @@ func HolderIn(fields map[string]string) query.Holder {
 // Match compares a stated holder and fields with a licence's holders and fields, all by their long names. The stated fields complete h.
 func Match(h query.Holder, stated map[string]string, holders []query.Holder, stored map[string]string) query.Match {
 	more := HolderIn(stated)
-	h = query.Holder{Name: cmp.Or(h.Name, more.Name), Number: cmp.Or(h.Number, more.Number), NumberType: cmp.Or(h.NumberType, more.NumberType)}
-	if lists := HolderIn(stored); len(holders) > 1 && (h.Name == lists.Name || h.Number == lists.Number) { // clients repeat a file's metadata
+	h = query.Holder{
+		Name:       cmp.Or(h.Name, more.Name),
+		Number:     cmp.Or(h.Number, more.Number),
+		NumberType: cmp.Or(h.NumberType, more.NumberType),
+	}
+	// clients repeat a file's metadata
+	if lists := HolderIn(stored); len(holders) > 1 && (h.Name == lists.Name || h.Number == lists.Number) {
 		holders = append(slices.Clip(holders), lists)
 	}
 	match := names.HeldBy(h, holders)
@@ -132,5 +137,7 @@ func Compare(field, stated, stored string) query.Match {
 func sameDay(a, b string) bool {
 	x, _ := fields.Start(a, trust.China) // zero if it is unreadable
 	y, _ := fields.Start(b, trust.China)
-	return x != 0 && y != 0 && x.Std().In(trust.China).Format(time.DateOnly) == y.Std().In(trust.China).Format(time.DateOnly)
+	return x != 0 &&
+		y != 0 &&
+		x.Std().In(trust.China).Format(time.DateOnly) == y.Std().In(trust.China).Format(time.DateOnly)
 }

@@ -36,7 +36,8 @@ func cgroupMemory(root fs.FS) int64 {
 		names := map[string][]string{"": {"memory.max", "memory.high"}, "memory": {"memory.limit_in_bytes"}}[controller]
 		for _, name := range names {
 			for dir := path.Join("/", group); ; dir = path.Dir(dir) {
-				text, _ := fs.ReadFile(root, path.Join("sys/fs/cgroup", controller, dir, name)) // a container sees only some levels
+				// a container sees only some levels
+				text, _ := fs.ReadFile(root, path.Join("sys/fs/cgroup", controller, dir, name))
 				if bytes, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && bytes > 0 {
 					least = min(least, bytes)
 				}

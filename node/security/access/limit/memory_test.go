@@ -12,14 +12,24 @@ func TestCgroupMemory(t *testing.T) {
 		want  int64
 	}{
 		"no cgroup": {nil, math.MaxInt64},
-		"no limit":  {map[string]string{"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "max\n"}, math.MaxInt64},
+		"no limit": {
+			map[string]string{"proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "max\n"},
+			math.MaxInt64,
+		},
 		"a parent's limit": {map[string]string{
 			"proc/self/cgroup":             "0::/a/b\n",
 			"sys/fs/cgroup/a/b/memory.max": "900\n",
 			"sys/fs/cgroup/a/memory.max":   "500\n",
 			"sys/fs/cgroup/c/memory.max":   "1\n",
 		}, 500},
-		"memory.high": {map[string]string{"proc/self/cgroup": "0::/a\n", "sys/fs/cgroup/a/memory.max": "900\n", "sys/fs/cgroup/a/memory.high": "700\n"}, 700},
+		"memory.high": {
+			map[string]string{
+				"proc/self/cgroup":            "0::/a\n",
+				"sys/fs/cgroup/a/memory.max":  "900\n",
+				"sys/fs/cgroup/a/memory.high": "700\n",
+			},
+			700,
+		},
 		"version 1 in a container": {map[string]string{
 			"proc/self/cgroup":                           "5:cpu,cpuacct:/x\n4:memory:/docker/x\n",
 			"sys/fs/cgroup/memory/memory.limit_in_bytes": "512\n",

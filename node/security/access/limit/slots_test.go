@@ -39,8 +39,14 @@ func testFairShares(t *testing.T) {
 		want  bool
 		ended string // the batches evicted so far
 	}{
-		{"10.0.0.1:1", true, ""}, {"10.0.0.1:2", true, ""}, {"10.0.0.1:3", false, ""}, {"10.0.0.2:1", true, ""}, {"10.0.0.3:1", true, ""},
-		{"10.0.0.2:2", false, ""}, {"10.0.0.4:1", true, "10.0.0.1:1"}, {"10.0.0.5:1", false, "10.0.0.1:1"},
+		{"10.0.0.1:1", true, ""},
+		{"10.0.0.1:2", true, ""},
+		{"10.0.0.1:3", false, ""},
+		{"10.0.0.2:1", true, ""},
+		{"10.0.0.3:1", true, ""},
+		{"10.0.0.2:2", false, ""},
+		{"10.0.0.4:1", true, "10.0.0.1:1"},
+		{"10.0.0.5:1", false, "10.0.0.1:1"},
 	} {
 		got := p.Acquire(c.from, func() { ended += c.from })
 		if (got != nil) != c.want || ended != c.ended {
@@ -62,7 +68,12 @@ func testFairShares(t *testing.T) {
 	for i, c := range []struct {
 		from string
 		want bool
-	}{{"[2001:db8::1]:1", true}, {"[2001:db8::2]:1", true}, {"[2001:db8::3]:1", false}, {"[2001:db8:0:100::1]:1", true}} {
+	}{
+		{"[2001:db8::1]:1", true},
+		{"[2001:db8::2]:1", true},
+		{"[2001:db8::3]:1", false},
+		{"[2001:db8:0:100::1]:1", true},
+	} {
 		if got := p.Acquire(c.from, nil); (got != nil) != c.want {
 			t.Errorf("enter %d over IPv6 = %t, want %t", i, got != nil, c.want)
 		}

@@ -32,7 +32,11 @@ func Create(path, name string, days int, protector keyfile.Protector) (*certs.Ce
 		return nil, err
 	}
 	now := time.Now()
-	t := certs.Template{CommonName: name, NotBefore: trust.TimeOf(now.Add(-time.Hour)), NotAfter: trust.TimeOf(now.AddDate(0, 0, days))}
+	t := certs.Template{
+		CommonName: name,
+		NotBefore:  trust.TimeOf(now.Add(-time.Hour)),
+		NotAfter:   trust.TimeOf(now.AddDate(0, 0, days)),
+	}
 	der, err := certs.SelfSigned(rand.Reader, t, key)
 	if err == nil {
 		err = keyfile.Write(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))

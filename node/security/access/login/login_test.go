@@ -28,8 +28,16 @@ type fixture struct {
 
 func newFixture() *fixture {
 	key := trusttest.Must(sm2sig.Generate(nil))
-	der := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{CommonName: "a", NotBefore: 1, NotAfter: 2e9}, key))
-	f := &fixture{now: time.Unix(1.8e9, 0), signer: api.Signer{Certificate: trusttest.Must(certs.Parse(der)), Key: key, Audience: "310000"}, nonces: NewNonces("n1")}
+	der := trusttest.Must(certs.SelfSigned(rand.Reader, certs.Template{
+		CommonName: "a",
+		NotBefore:  1,
+		NotAfter:   2e9,
+	}, key))
+	f := &fixture{
+		now:    time.Unix(1.8e9, 0),
+		signer: api.Signer{Certificate: trusttest.Must(certs.Parse(der)), Key: key, Audience: "310000"},
+		nonces: NewNonces("n1"),
+	}
 	f.verifier = NewVerifier(Config{
 		Audience: "310000",
 		Clock:    func() time.Time { return f.now },
@@ -73,7 +81,9 @@ func TestSignatureBase(t *testing.T) {
 "content-type": text/plain
 "idempotency-key": k
 "@signature-params": ("@method" "@path" "@query" "content-digest" "content-type" "idempotency-key");created=1800000000;keyid="` +
-		f.signer.Certificate.Digest().String() + `";nonce="` + f.nonces.Challenge() + "." + s.Random + `";tag="hutong-310000"`
+		f.signer.Certificate.Digest().
+			String() +
+		`";nonce="` + f.nonces.Challenge() + "." + s.Random + `";tag="hutong-310000"`
 	if !f.signer.Key.Public().VerifyRaw([]byte(want), s.value) || s.Node() != "n1" {
 		t.Errorf("signed for node %q:\n%s\nwant n1:\n%s", s.Node(), api.SignatureBase(r), want)
 	}

@@ -107,5 +107,6 @@ func (n Nonce) timely(now time.Time) bool {
 }
 
 func wrongTime(now time.Time) error {
-	return trust.Refuse(api.WrongTime, "the signature's time must be within %d seconds of %s; check the clocks", api.SignatureWindow, trust.TimeOf(now))
+	return trust.Refuse(api.WrongTime, "the signature's time must be within %d seconds of %s; check the clocks",
+		api.SignatureWindow, trust.TimeOf(now))
 }

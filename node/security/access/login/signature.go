@@ -38,5 +38,9 @@ func parse(r *http.Request) (*signature, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &signature{Nonce{Certificate: s.Certificate, Created: s.Created, Challenge: s.Challenge, Random: s.Random}, s.Audience, s.Value}, nil
+	return &signature{
+		Nonce{Certificate: s.Certificate, Created: s.Created, Challenge: s.Challenge, Random: s.Random},
+		s.Audience,
+		s.Value,
+	}, nil
 }

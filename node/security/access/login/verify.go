@@ -44,7 +44,11 @@ type Verifier struct {
 
 // NewVerifier returns a verifier.
 func NewVerifier(cfg Config) *Verifier {
-	return &Verifier{cfg: cfg, cores: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), failures: map[netip.Prefix]int{}}
+	return &Verifier{
+		cfg:      cfg,
+		cores:    make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		failures: map[netip.Prefix]int{},
+	}
 }
 
 // Verify returns the digest of the certificate that signed r, and spends the nonce. from is the client's address group.
@@ -57,10 +61,12 @@ func (v *Verifier) Verify(r *http.Request, from netip.Prefix) (certificate trust
 	case err != nil:
 		return certificate, err
 	case s.audience != v.cfg.Audience:
-		return certificate, trust.Refuse(api.WrongAudience, "the request is signed for %s, and this node belongs to %s", s.audience, v.cfg.Audience)
+		return certificate, trust.Refuse(api.WrongAudience, "the request is signed for %s, and this node belongs to %s",
+			s.audience, v.cfg.Audience)
 	case !s.timely(now):
 		return certificate, wrongTime(now)
-	case r.ContentLength == 0 && r.Header.Get(api.DigestHeader) != api.ContentDigest(sm3.Sum()): // a handler may skip an empty body
+	case r.ContentLength == 0 && r.Header.Get(api.DigestHeader) != api.ContentDigest(sm3.Sum()):
+		// a handler may skip an empty body
 		return certificate, ErrBody
 	}
 	key, err := v.cfg.Key(s.Certificate)

@@ -65,13 +65,17 @@ func (c *Client) ExplainNoRole(id session.Identity, err error) error {
 	}
 	return NoGroups.Wrap(fmt.Errorf(
 		"the ID token names no group in the claim %q; have the provider put the groups into the ID token, and check api.oidc.scopes and api.oidc.groupsClaim",
-		c.cfg.GroupsClaim))
+		c.cfg.GroupsClaim,
+	))
 }
 
 // unreachable explains a request that got no response.
 func unreachable(err error) error {
 	if errors.As(err, new(*tls.CertificateVerificationError)) || errors.Is(err, errPlainHTTP) {
-		return Untrusted.Wrap(fmt.Errorf("the connection to the identity provider is not secure; check api.oidc.issuer and oidc-ca.pem: %.300v", err))
+		return Untrusted.Wrap(fmt.Errorf(
+			"the connection to the identity provider is not secure; check api.oidc.issuer and oidc-ca.pem: %.300v",
+			err,
+		))
 	}
 	return Unavailable.Wrap(fmt.Errorf("the identity provider is unavailable: %.300v", err))
 }

@@ -16,7 +16,12 @@ import (
 const maxName = 255
 
 // identityOf checks the claims of the ID token raw, whose signature covers payload, and returns whom they name.
-func (c *Client) identityOf(ctx context.Context, raw string, payload []byte, nonce string) (id session.Identity, err error) {
+func (c *Client) identityOf(
+	ctx context.Context,
+	raw string,
+	payload []byte,
+	nonce string,
+) (id session.Identity, err error) {
 	var claims map[string]any
 	if json.Unmarshal(payload, &claims) != nil {
 		return id, Malformed.Wrap(errors.New("the ID token is not a signed JWT"))
@@ -29,14 +34,17 @@ func (c *Client) identityOf(ctx context.Context, raw string, payload []byte, non
 	case err != nil:
 		return id, err
 	case token.Issuer != c.cfg.Issuer:
-		return id, OtherIssuer.Wrap(fmt.Errorf("the issuer of the ID token is %.100q, want api.oidc.issuer", token.Issuer))
-	case !slices.Contains(token.Audience, c.cfg.ClientID), (named || len(token.Audience) > 1) && party != c.cfg.ClientID:
+		return id, OtherIssuer.Wrap(fmt.Errorf("the issuer of the ID token is %.100q, want api.oidc.issuer",
+			token.Issuer))
+	case !slices.Contains(token.Audience, c.cfg.ClientID),
+		(named || len(token.Audience) > 1) && party != c.cfg.ClientID:
 		return id, OtherClient.Wrap(errors.New("the ID token was issued to another client"))
 	case token.Nonce != nonce:
 		return id, OtherAttempt.Wrap(errors.New("the ID token belongs to another attempt"))
 	}
 	if id.Name, _ = claims[c.cfg.NameClaim].(string); id.Name == "" || len(id.Name) > maxName {
-		return session.Identity{}, NoName.Wrap(fmt.Errorf("the claim %q of the ID token is not a text of 1 to %d bytes", c.cfg.NameClaim, maxName))
+		return session.Identity{}, NoName.Wrap(fmt.Errorf("the claim %q of the ID token is not a text of 1 to %d bytes",
+			c.cfg.NameClaim, maxName))
 	}
 	if name, ok := claims["name"].(string); ok {
 		id.DisplayName = fmt.Sprintf("%.40s", name)
@@ -66,7 +74,11 @@ func (c *Client) inForce(ctx context.Context, raw string, payload []byte) (*oidc
 	cfg.SkipExpiryCheck = false
 	token, err := oidc.NewVerifier("", verified(payload), &cfg).Verify(ctx, raw)
 	if err != nil {
-		return nil, Clock.Wrap(errors.New("the ID token has expired or is not yet valid; compare the clocks of this node and the provider"))
+		return nil, Clock.Wrap(
+			errors.New(
+				"the ID token has expired or is not yet valid; compare the clocks of this node and the provider",
+			),
+		)
 	}
 	return token, nil
 }

@@ -14,7 +14,8 @@ import (
 // algorithms are those of ID tokens. SM2 has no registered name or signature format in JOSE, and HMAC would make the client's secret a
 // signing key.
 var algorithms = []jose.SignatureAlgorithm{
-	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
+	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512,
+	jose.EdDSA,
 }
 
 // verifySignature returns the payload of an ID token that a published key has signed. It fetches the keys each time: sign-ins are rare,
@@ -22,7 +23,10 @@ var algorithms = []jose.SignatureAlgorithm{
 func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, raw string) ([]byte, error) {
 	token, err := jose.ParseSignedCompact(raw, algorithms)
 	if other, ok := errors.AsType[*jose.ErrUnexpectedSignatureAlgorithm](err); ok {
-		return nil, Algorithm.Wrap(fmt.Errorf("the ID token is signed with %.20q; set this client to RS256, PS256, ES256 or EdDSA at the provider", other.Got))
+		return nil, Algorithm.Wrap(fmt.Errorf(
+			"the ID token is signed with %.20q; set this client to RS256, PS256, ES256 or EdDSA at the provider",
+			other.Got,
+		))
 	}
 	if err != nil {
 		return nil, Malformed.Wrap(errors.New("the ID token is not a signed JWT"))
@@ -40,7 +44,8 @@ func (c *Client) verifySignature(ctx context.Context, provider *oidc.Provider, r
 			}
 		}
 	}
-	return nil, Signature.Wrap(fmt.Errorf("no key of the provider verifies the ID token; usable keys: %d of %d", usable, len(published)))
+	return nil, Signature.Wrap(fmt.Errorf("no key of the provider verifies the ID token; usable keys: %d of %d",
+		usable, len(published)))
 }
 
 // fetchKeys returns the entries of the provider's JWK Set, unparsed.

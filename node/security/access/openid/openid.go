@@ -71,19 +71,37 @@ func (c *Client) Begin(ctx context.Context, role string) (address, encrypted str
 	if err != nil {
 		return "", "", err
 	}
-	a := attempt{State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(), Role: role, Expires: c.cfg.Clock().Add(attemptTimeout)}
+	a := attempt{
+		State:    rand.Text(),
+		Nonce:    rand.Text(),
+		Verifier: oauth2.GenerateVerifier(),
+		Role:     role,
+		Expires:  c.cfg.Clock().Add(attemptTimeout),
+	}
 	// Without prompt=login, anybody at an unattended workstation could unlock a page with the provider's own session.
-	address = c.oauth(provider).AuthCodeURL(a.State, oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier), oauth2.SetAuthURLParam("prompt", "login"))
+	address = c.oauth(provider).AuthCodeURL(
+		a.State,
+		oidc.Nonce(a.Nonce),
+		oauth2.S256ChallengeOption(a.Verifier),
+		oauth2.SetAuthURLParam("prompt", "login"),
+	)
 	encrypted, err = c.cfg.Key.Encrypt(a)
 	return address, encrypted, err
 }
 
 // Finish redeems the code in the query with which the browser came back, and verifies the ID token.
-func (c *Client) Finish(ctx context.Context, encrypted string, query url.Values) (id session.Identity, role string, err error) {
+func (c *Client) Finish(
+	ctx context.Context,
+	encrypted string,
+	query url.Values,
+) (id session.Identity, role string, err error) {
 	var a attempt
 	switch {
-	case !c.cfg.Key.Decrypt(encrypted, &a) || subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1:
-		return id, "", OtherBrowser.Wrap(errors.New("the browser did not begin this attempt, or not at the host of api.oidc.redirectURL"))
+	case !c.cfg.Key.Decrypt(encrypted, &a) ||
+		subtle.ConstantTimeCompare([]byte(a.State), []byte(query.Get("state"))) != 1:
+		return id, "", OtherBrowser.Wrap(
+			errors.New("the browser did not begin this attempt, or not at the host of api.oidc.redirectURL"),
+		)
 	case c.cfg.Clock().After(a.Expires):
 		return id, "", Late.Wrap(errors.New("the attempt has expired"))
 	case query.Get("code") == "":
@@ -114,10 +132,12 @@ func (c *Client) redeem(ctx context.Context, provider *oidc.Provider, code, veri
 		switch {
 		case status >= http.StatusInternalServerError:
 			cause = Unavailable
-		case status == http.StatusUnauthorized, refusal.ErrorCode == "invalid_client", refusal.ErrorCode == "unauthorized_client":
+		case status == http.StatusUnauthorized, refusal.ErrorCode == "invalid_client",
+			refusal.ErrorCode == "unauthorized_client":
 			cause = ClientRefused
 		}
-		return "", cause.Wrap(fmt.Errorf("redeeming the code: status %d, error %q", status, errorCode(refusal.ErrorCode)))
+		return "", cause.Wrap(fmt.Errorf("redeeming the code: status %d, error %q",
+			status, errorCode(refusal.ErrorCode)))
 	}
 	if errors.As(err, new(*url.Error)) {
 		return "", unreachable(err)
@@ -126,7 +146,11 @@ func (c *Client) redeem(ctx context.Context, provider *oidc.Provider, code, veri
 		raw, _ = tokens.Extra("id_token").(string)
 	}
 	if raw == "" {
-		return "", NoIDToken.Wrap(errors.New("the provider's response lacks an ID token or cannot be read; register the client for OpenID Connect"))
+		return "", NoIDToken.Wrap(
+			errors.New(
+				"the provider's response lacks an ID token or cannot be read; register the client for OpenID Connect",
+			),
+		)
 	}
 	return raw, nil
 }

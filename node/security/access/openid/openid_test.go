@@ -26,7 +26,13 @@ type flow struct {
 }
 
 func begin(t *testing.T, p *openidtest.Provider) *flow {
-	cfg := Config{Issuer: p.URL, ClientID: openidtest.ClientID, ClientSecret: openidtest.ClientSecret, Roots: x509.NewCertPool(), Clock: time.Now}
+	cfg := Config{
+		Issuer:       p.URL,
+		ClientID:     openidtest.ClientID,
+		ClientSecret: openidtest.ClientSecret,
+		Roots:        x509.NewCertPool(),
+		Clock:        time.Now,
+	}
 	cfg.Roots.AddCert(p.Certificate())
 	address, encrypted, err := New(cfg).Begin(t.Context(), "operator")
 	if err != nil {
@@ -56,8 +62,16 @@ func TestUnusableKeysDoNotSpoilTheKeySet(t *testing.T) {
 	// The base point of SM2 is a valid public key.
 	sm2 := `"kty": "EC", "crv": "SM2", "x": "MsSuLB8ZgRlfmQRGajnJlI_jC7_yZgvhcVpFiTNMdMc", "y": "vDc2ovT2d5xZvc7ja2khU9Cph3zGKkdAAt8y5SE58KA"`
 	for _, other := range []string{
-		`{"kid": "2", "alg": "SM2", "use": "sig", ` + sm2 + `}`, `{"kid": "2", ` + sm2 + `}`, `{"kid": "1", ` + sm2 + `}`, `{` + sm2 + `}`,
-		`{"kty": "AKP", "alg": "ML-DSA-44", "pub": "AA"}`, `{"kty": "RSA", "n": "!"}`, `{"kty": "oct", "k": "AA"}`, `{"kid": 1}`, `null`, `"key"`,
+		`{"kid": "2", "alg": "SM2", "use": "sig", ` + sm2 + `}`,
+		`{"kid": "2", ` + sm2 + `}`,
+		`{"kid": "1", ` + sm2 + `}`,
+		`{` + sm2 + `}`,
+		`{"kty": "AKP", "alg": "ML-DSA-44", "pub": "AA"}`,
+		`{"kty": "RSA", "n": "!"}`,
+		`{"kty": "oct", "k": "AA"}`,
+		`{"kid": 1}`,
+		`null`,
+		`"key"`,
 	} {
 		f := begin(t, openidtest.Start(t))
 		f.provider.Change("/keys", func(body map[string]any) int {
@@ -95,7 +109,12 @@ func TestFinishRejects(t *testing.T) {
 	}
 	signedWith := func(algorithm string) func(*flow) {
 		text := base64.RawURLEncoding.EncodeToString
-		return respond("/token", 200, "id_token", text([]byte(`{"alg":"`+algorithm+`"}`))+"."+text([]byte(`{"sub":"`+person+`"}`))+".AA")
+		return respond(
+			"/token",
+			200,
+			"id_token",
+			text([]byte(`{"alg":"`+algorithm+`"}`))+"."+text([]byte(`{"sub":"`+person+`"}`))+".AA",
+		)
 	}
 	for _, c := range []struct {
 		name   string
@@ -107,10 +126,25 @@ func TestFinishRejects(t *testing.T) {
 			f.encrypted = ""
 			f.query.Del("state")
 		}, OtherBrowser, "did not begin"},
-		{"another browser's response", func(f *flow) { f.query = begin(t, f.provider).query }, OtherBrowser, "did not begin"},
-		{"stolen code", func(f *flow) { f.query["code"] = begin(t, f.provider).query["code"] }, CodeRefused, "status 400"},
+		{
+			"another browser's response",
+			func(f *flow) { f.query = begin(t, f.provider).query },
+			OtherBrowser,
+			"did not begin",
+		},
+		{
+			"stolen code",
+			func(f *flow) { f.query["code"] = begin(t, f.provider).query["code"] },
+			CodeRefused,
+			"status 400",
+		},
 		{"replay", func(f *flow) { _, _, _ = f.finish(t) }, CodeRefused, "status 400"},
-		{"late", func(f *flow) { f.cfg.Clock = func() time.Time { return time.Now().Add(11 * time.Minute) } }, Late, "attempt has expired"},
+		{
+			"late",
+			func(f *flow) { f.cfg.Clock = func() time.Time { return time.Now().Add(11 * time.Minute) } },
+			Late,
+			"attempt has expired",
+		},
 		{"cancelled", func(f *flow) {
 			f.query.Del("code")
 			f.query.Set("error", "access_denied")
@@ -120,7 +154,12 @@ func TestFinishRejects(t *testing.T) {
 			f.query.Set("error", person)
 		}, Denied, "no code"},
 		{"wrong secret", respond("/token", 400, "error", "invalid_client"), ClientRefused, "invalid_client"},
-		{"the secret in the error", respond("/token", 401, "error", "bad "+openidtest.ClientSecret), ClientRefused, "status 401"},
+		{
+			"the secret in the error",
+			respond("/token", 401, "error", "bad "+openidtest.ClientSecret),
+			ClientRefused,
+			"status 401",
+		},
 		{"provider fails", respond("/token", 503, "error", "server_error"), Unavailable, "status 503"},
 		{"provider down", func(f *flow) { f.provider.Close() }, Unavailable, "unavailable"},
 		{"only OAuth", respond("/token", 200, "id_token", nil), NoIDToken, "lacks an ID token"},
@@ -153,8 +192,11 @@ func TestFinishRejects(t *testing.T) {
 		c.change(f)
 		_, _, err := f.finish(t)
 		if err == nil || CauseOf(err) != c.cause || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: Finish() = %v with cause %s, want %q with cause %s", c.name, err, CauseOf(err), c.want, c.cause)
-		} else if text := err.Error(); strings.Contains(text, openidtest.ClientSecret) || strings.Contains(text, person) || strings.Contains(text, "eyJ") {
+			t.Errorf("%s: Finish() = %v with cause %s, want %q with cause %s",
+				c.name, err, CauseOf(err), c.want, c.cause)
+		} else if text := err.Error(); strings.Contains(text, openidtest.ClientSecret) ||
+			strings.Contains(text, person) ||
+			strings.Contains(text, "eyJ") {
 			t.Errorf("%s: Finish() = %v, which reveals a secret, a person or a token", c.name, err)
 		}
 	}

@@ -22,8 +22,15 @@ func TestCertificateEnds(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "access.yaml")
 			now := trust.TimeOf(time.Now())
 			template := certs.Template{CommonName: "li", NotBefore: now, NotAfter: now.Add(time.Minute)}
-			c := trusttest.Must(certs.Parse(trusttest.Must(certs.SelfSigned(rand.Reader, template, trusttest.Must(sm2sig.Generate(nil))))))
-			err := errors.Join(access.Create(path), access.Enrol(path, access.Principal{Name: "li", Role: access.RoleOperator}, c))
+			c := trusttest.Must(
+				certs.Parse(
+					trusttest.Must(certs.SelfSigned(rand.Reader, template, trusttest.Must(sm2sig.Generate(nil)))),
+				),
+			)
+			err := errors.Join(
+				access.Create(path),
+				access.Enrol(path, access.Principal{Name: "li", Role: access.RoleOperator}, c),
+			)
 			if err != nil {
 				t.Fatal(err)
 			}

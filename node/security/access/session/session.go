@@ -162,7 +162,14 @@ func (m *Manager) Open(ticket string) (Session, error) {
 	if !c.Request && c.Started.UnixNano() <= m.signedOut[user] {
 		return Session{}, ErrEnded
 	}
-	return Session{Ticket: ticket, Principal: p, DisplayName: cmp.Or(c.DisplayName, p.Name), User: user, Left: left, claims: c}, nil
+	return Session{
+		Ticket:      ticket,
+		Principal:   p,
+		DisplayName: cmp.Or(c.DisplayName, p.Name),
+		User:        user,
+		Left:        left,
+		claims:      c,
+	}, nil
 }
 
 func (m *Manager) principalOf(c claims) (access.Principal, error) {

@@ -111,7 +111,10 @@ func TestSignOutSurvivesARestart(t *testing.T) {
 }
 
 func TestGrants(t *testing.T) {
-	grants := []access.Grant{{Group: "ops", Role: access.RoleOperator}, {Group: "police", Role: access.RoleAuthority, Authority: "X"}}
+	grants := []access.Grant{
+		{Group: "ops", Role: access.RoleOperator},
+		{Group: "police", Role: access.RoleAuthority, Authority: "X"},
+	}
 	m := New(Config{Grants: grants, Clock: time.Now})
 	for _, c := range []struct {
 		groups          []string
@@ -124,7 +127,8 @@ func TestGrants(t *testing.T) {
 	} {
 		s, err := m.StartWithIdentity(Identity{Name: "u1", Groups: c.groups}, c.preferred)
 		if s.Principal.Role != c.want || errors.Is(err, access.ErrNoGrant) != (c.want == "") {
-			t.Errorf("StartWithIdentity(%v, %q) = role %q, %v, want %q", c.groups, c.preferred, s.Principal.Role, err, c.want)
+			t.Errorf("StartWithIdentity(%v, %q) = role %q, %v, want %q",
+				c.groups, c.preferred, s.Principal.Role, err, c.want)
 		}
 		if err == nil {
 			wantOpen(t, "without its grant", New(Config{Clock: time.Now}), s, ErrEnded)

@@ -88,13 +88,21 @@ func TestBadKeyServers(t *testing.T) {
 		if hangs {
 			timeout = 50 * time.Millisecond
 		}
-		c := fake(t, Config{Timeout: timeout, Observe: func(_ string, _ time.Duration, err error) { observed = append(observed, err) }}, b)
+		c := fake(t, Config{
+			Timeout: timeout,
+			Observe: func(_ string, _ time.Duration, err error) { observed = append(observed, err) },
+		}, b)
 		key := trusttest.Must(c.Open(fileOf(RoleHead)))
 		for i, err := range []error{
-			errOf(key.Sign(message)), errOf(key.DeriveKey("a")), errOf(c.Unwrap(fileOf(RoleSecret))), errOf(c.Generate(RoleHead, "")),
+			errOf(key.Sign(message)),
+			errOf(key.DeriveKey("a")),
+			errOf(c.Unwrap(fileOf(RoleSecret))),
+			errOf(c.Generate(RoleHead, "")),
 			errOf(key.Decrypt(trusttest.Must(key.Public().Encrypt(message, sm2sig.C1C3C2)), sm2sig.C1C3C2)),
 		} {
-			if !errors.Is(err, sm2sig.ErrUnavailable) || errors.Is(err, fs.ErrNotExist) || !errors.Is(observed[i], sm2sig.ErrUnavailable) {
+			if !errors.Is(err, sm2sig.ErrUnavailable) ||
+				errors.Is(err, fs.ErrNotExist) ||
+				!errors.Is(observed[i], sm2sig.ErrUnavailable) {
 				t.Errorf("%s: call %d = %v, observed %v, want ErrUnavailable", name, i, err, observed[i])
 			}
 		}
@@ -138,7 +146,10 @@ func FuzzParseFile(f *testing.F) {
 			return
 		}
 		again, err := ParseFile(file.Marshal())
-		if err != nil || again.ID != file.ID || again.Role != file.Role || !bytes.Equal(again.Encrypted, file.Encrypted) {
+		if err != nil ||
+			again.ID != file.ID ||
+			again.Role != file.Role ||
+			!bytes.Equal(again.Encrypted, file.Encrypted) {
 			t.Errorf("round trip = %v, %v, want %v", again, err, file)
 		}
 	})

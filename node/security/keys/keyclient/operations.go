@@ -23,7 +23,9 @@ func (c *Client) Ping() error {
 // Report makes the key server verify its key usage log and returns its key inventory. It waits for up to five minutes.
 func (c *Client) Report() (*Report, error) {
 	r := new(Report)
-	_, err := c.call("", frame.Frame{Code: frame.Report}, func(answer []byte) bool { return strictjson.Unmarshal(answer, r) == nil })
+	_, err := c.call("", frame.Frame{Code: frame.Report}, func(answer []byte) bool {
+		return strictjson.Unmarshal(answer, r) == nil
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -39,10 +39,12 @@ const (
 // Sets of roles. They must not be modified.
 var (
 	NodeRoles = []Role{
-		RoleHead, RoleOperator, RoleEncryption, RoleTLCPSign, RoleTLCPEncrypt, RoleAudit, RoleStorage, RoleClusterSecret, RoleSecret,
+		RoleHead, RoleOperator, RoleEncryption, RoleTLCPSign, RoleTLCPEncrypt, RoleAudit, RoleStorage,
+		RoleClusterSecret, RoleSecret,
 	}
 	AllRoles = slices.Concat(NodeRoles, []Role{
-		RoleNational, RoleRoot, RoleList, RoleCA, RoleCredential, RoleStatus, RoleLogin, RoleConfig, RoleAuditReader, RoleOfflineSecret,
+		RoleNational, RoleRoot, RoleList, RoleCA, RoleCredential, RoleStatus, RoleLogin, RoleConfig,
+		RoleAuditReader, RoleOfflineSecret,
 	})
 )
 

@@ -99,7 +99,8 @@ func PlanImport(path string, role keyclient.Role) (moves []Move, err error) {
 		case p == keyfile.ByKeyServer, p == keyfile.InClear && file != path:
 			return nil
 		case p == keyfile.InClear && role != keyclient.RoleSecret:
-			return fmt.Errorf("%s is not an encrypted key; if it is a token or a similar secret, pass --role secret", file)
+			return fmt.Errorf("%s is not an encrypted key; if it is a token or a similar secret, pass --role secret",
+				file)
 		case m.Role == "":
 			return fmt.Errorf("the name of %s does not tell its role; import it first, with --role", file)
 		}

@@ -33,7 +33,8 @@ func CheckUser(dir string) error {
 			line[i] = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
 		}
 	}
-	return fmt.Errorf("%s belongs to %s, who could not read files that root creates there; run `runuser -u %s -- %s`", dir, name, name, strings.Join(line, " "))
+	return fmt.Errorf("%s belongs to %s, who could not read files that root creates there; run `runuser -u %s -- %s`",
+		dir, name, name, strings.Join(line, " "))
 }
 
 // plainWord matches the arguments that a shell needs no quotes for.

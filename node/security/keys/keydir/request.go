@@ -39,14 +39,16 @@ func SignRequest(payloadType string, request any, keys ...*sm2sig.PrivateKey) ([
 // key. Refusals: TooLarge, Malformed, Contradiction, BadSignature.
 func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2sig.PublicKey) (trust.Digest, error) {
 	if len(raw) > MaxRequestBytes {
-		return trust.Digest{}, trust.Refuse(trust.TooLarge, "request: %d bytes, want at most %d", len(raw), MaxRequestBytes)
+		return trust.Digest{}, trust.Refuse(trust.TooLarge, "request: %d bytes, want at most %d",
+			len(raw), MaxRequestBytes)
 	}
 	envelope, err := dsse.Parse(raw, MaxRequestBytes)
 	if err != nil {
 		return trust.Digest{}, trust.Refuse(trust.Malformed, "request: %v", err)
 	}
 	if envelope.PayloadType != payloadType {
-		return trust.Digest{}, trust.Refuse(trust.Malformed, "request: payloadType %.100q, want %q", envelope.PayloadType, payloadType)
+		return trust.Digest{}, trust.Refuse(trust.Malformed, "request: payloadType %.100q, want %q",
+			envelope.PayloadType, payloadType)
 	}
 	if err := strictjson.UnmarshalVersion("request", envelope.Payload, RequestVersion, request); err != nil {
 		return trust.Digest{}, err
@@ -55,15 +57,22 @@ func ReadRequest(raw []byte, payloadType string, request any, keys func() []*sm2
 	distinct := map[trust.KeyID]bool{}
 	for _, key := range named {
 		if distinct[key.ID()] {
-			return trust.Digest{}, trust.Refuse(trust.Contradiction, "request: key %s appears twice; each role needs its own key", key.ID().Short())
+			return trust.Digest{}, trust.Refuse(
+				trust.Contradiction,
+				"request: key %s appears twice; each role needs its own key",
+				key.ID().Short(),
+			)
 		}
 		distinct[key.ID()] = true
 	}
 	_, err = envelope.Verify(payloadType, named, len(named))
 	var missed *dsse.ThresholdError
 	if errors.As(err, &missed) {
-		return trust.Digest{}, trust.Refuse(trust.BadSignature,
-			"request: only %d of its %d keys signed this content; it was changed after signing, so ask for it again", missed.Got, missed.Want)
+		return trust.Digest{}, trust.Refuse(
+			trust.BadSignature,
+			"request: only %d of its %d keys signed this content; it was changed after signing, so ask for it again",
+			missed.Got, missed.Want,
+		)
 	}
 	if err != nil {
 		return trust.Digest{}, fmt.Errorf("reading a request: %w", err)

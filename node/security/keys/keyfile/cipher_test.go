@@ -13,7 +13,10 @@ import (
 func TestSecretNeedsAnAuthenticatedCipher(t *testing.T) {
 	protector := Under("genuine")
 	for cipher, want := range map[pkcs.Cipher]bool{pkcs.SM4GCM: true, pkcs.AES256CBC: false} {
-		algorithm, data, err := pkcs.NewPBESEncrypter(cipher, pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 1)).Encrypt(rand.Reader, protector.Passphrase, []byte("text"))
+		algorithm, data, err := pkcs.NewPBESEncrypter(
+			cipher,
+			pkcs.NewPBKDF2Opts(pkcs.SHA256, 16, 1),
+		).Encrypt(rand.Reader, protector.Passphrase, []byte("text"))
 		if err != nil {
 			t.Fatal(err)
 		}

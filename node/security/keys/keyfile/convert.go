@@ -27,7 +27,8 @@ func ProtectionOf(file []byte) Protection {
 	switch {
 	case keyclient.IsFile(file):
 		return ByKeyServer
-	case bytes.Contains(file, []byte("-----BEGIN "+pemType)), bytes.Contains(file, []byte("-----BEGIN "+subjectType)), isEncrypted(file):
+	case bytes.Contains(file, []byte("-----BEGIN "+pemType)),
+		bytes.Contains(file, []byte("-----BEGIN "+subjectType)), isEncrypted(file):
 		return ByPassphrase
 	}
 	return InClear

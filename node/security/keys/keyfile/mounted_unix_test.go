@@ -16,7 +16,12 @@ func TestMountedSecrets(t *testing.T) {
 		reader   int
 		want     bool
 	}{
-		{0o440, 0, 7, 7, true}, {0o444, 0, 7, 7, false}, {0o460, 0, 7, 7, false}, {0o440, 7, 7, 7, false}, {0o440, 0, 8, 7, false}, {0o440, 0, 0, 0, false},
+		{0o440, 0, 7, 7, true},
+		{0o444, 0, 7, 7, false},
+		{0o460, 0, 7, 7, false},
+		{0o440, 7, 7, 7, false},
+		{0o440, 0, 8, 7, false},
+		{0o440, 0, 0, 0, false},
 	} {
 		info, err := fstest.MapFS{"key": {Mode: c.mode, Sys: &syscall.Stat_t{Uid: c.uid, Gid: c.gid}}}.Stat("key")
 		if err != nil || mountedFor(info, c.reader) != c.want {

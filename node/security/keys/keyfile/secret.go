@@ -138,7 +138,8 @@ func decrypt(block *pem.Block, passphrase []byte) (content []byte, ok bool) {
 	if rest, err := asn1.Unmarshal(info.Algorithm.Parameters.FullBytes, &scheme); err != nil || len(rest) != 0 {
 		return nil, false
 	}
-	if !scheme.EncryptionScheme.Algorithm.Equal(pkcs.SM4GCM.OID()) { // the file names its cipher, and the others authenticate nothing
+	// the file names its cipher, and the others authenticate nothing
+	if !scheme.EncryptionScheme.Algorithm.Equal(pkcs.SM4GCM.OID()) {
 		return nil, false
 	}
 	content, _, err := scheme.Decrypt(passphrase, info.Data)

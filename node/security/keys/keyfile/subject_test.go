@@ -37,7 +37,12 @@ func TestSubjectKeyFile(t *testing.T) {
 	if bytes.Contains(data, key.Bytes()) {
 		t.Error("the file holds the key in the clear")
 	}
-	for _, bad := range [][]byte{nil, data[:len(data)/2], append(bytes.Clone(data), 'x'), bytes.Replace(data, []byte("SUBJECT"), []byte("PRIVATE"), 2)} {
+	for _, bad := range [][]byte{
+		nil,
+		data[:len(data)/2],
+		append(bytes.Clone(data), 'x'),
+		bytes.Replace(data, []byte("SUBJECT"), []byte("PRIVATE"), 2),
+	} {
 		other := filepath.Join(t.TempDir(), "bad.pem")
 		if err := Write(other, bad); err != nil {
 			t.Fatal(err)

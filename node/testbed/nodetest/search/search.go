@@ -52,7 +52,13 @@ func For(texts ...string) *Search {
 	for _, text := range texts {
 		digest := sm3.Sum([]byte(text))
 		gb := must(simplifiedchinese.GB18030.NewEncoder().String(text))
-		for _, form := range []string{text, gb, url.QueryEscape(text), strings.Trim(strconv.QuoteToASCII(text), `"`), string(digest[:])} {
+		for _, form := range []string{
+			text,
+			gb,
+			url.QueryEscape(text),
+			strings.Trim(strconv.QuoteToASCII(text), `"`),
+			string(digest[:]),
+		} {
 			s.Add(text, []byte(form))
 		}
 	}
@@ -79,10 +85,15 @@ func (s *Search) Add(name string, secret []byte) {
 
 // In returns the names of the secrets in data and in its zstd frames, ZIP entries and PEM blocks.
 func (s *Search) In(data []byte) (found []string) {
-	data = data[:min(len(data), len(bytes.TrimRight(data, "\x00"))+32)] // skip reserved space, but a key may end in zeros
+	// skip reserved space, but a key may end in zeros
+	data = data[:min(len(data), len(bytes.TrimRight(data, "\x00"))+32)]
 	all := [][]byte{data}
 	for rest := range from(data, "\x28\xb5\x2f\xfd") {
-		r := must(zstd.NewReader(bytes.NewReader(rest), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(32<<20)))
+		r := must(zstd.NewReader(
+			bytes.NewReader(rest),
+			zstd.WithDecoderConcurrency(1),
+			zstd.WithDecoderMaxMemory(32<<20),
+		))
 		plain, _ := io.ReadAll(r) // other data follows the frame
 		all = append(all, plain)
 		r.Close()

@@ -35,9 +35,13 @@ type File struct {
 // Errors that Read returns for a readable file.
 var (
 	ErrAltered    = errors.New("the file's signature does not verify, so it is not the file that was issued")
-	ErrIdentified = errors.New("the file states an identifier, so it has the status of that licence; `hutong issuer reinstate --identifier` states that it is in force")
-	ErrOthers     = errors.New("the file was not sealed under an anchor of this authority; only the issuer may state its status")
-	ErrUnchecked  = errors.New("the file is signed with an algorithm that is not accepted, so it was not checked")
+	ErrIdentified = errors.New(
+		"the file states an identifier, so it has the status of that licence; `hutong issuer reinstate --identifier` states that it is in force",
+	)
+	ErrOthers = errors.New(
+		"the file was not sealed under an anchor of this authority; only the issuer may state its status",
+	)
+	ErrUnchecked = errors.New("the file is signed with an algorithm that is not accepted, so it was not checked")
 )
 
 // maxWork is the budget for one file. Each check of a signature verifies the others again, and real files have up to 12.

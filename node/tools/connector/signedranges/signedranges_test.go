@@ -29,7 +29,9 @@ func TestRead(t *testing.T) {
 	countersigned, _ := seal(once, other.Signer)
 	thrice, third := seal(countersigned, own.Signer)
 	others, _ := seal(pdftest.Document(), other.Signer)
-	withSHA1 := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{Value: ofdtest.Value{Signer: own.Signer, Digest: []int{1, 3, 14, 3, 2, 26}}})
+	withSHA1 := pdftest.Seal(t, pdftest.Document(), pdftest.Signing{
+		Value: ofdtest.Value{Signer: own.Signer, Digest: []int{1, 3, 14, 3, 2, 26}},
+	})
 	further := ofdtest.Root(t, "second key")
 	twoKeys, byFurther := seal(once, further)
 	impostor, _ := seal(once, ofdtest.NewAuthority(t, code).Signer)
@@ -38,7 +40,10 @@ func TestRead(t *testing.T) {
 	}
 	bare := sign(ofdtest.Document(), own.Signer)
 	bareTwice := sign(bare, further)
-	xml := []trust.Digest{sm3.Sum(bare.Data("Doc_0/Signs/Sign_0/Signature.xml")), sm3.Sum(bareTwice.Data("Doc_0/Signs/Sign_1/Signature.xml"))}
+	xml := []trust.Digest{
+		sm3.Sum(bare.Data("Doc_0/Signs/Sign_0/Signature.xml")),
+		sm3.Sum(bareTwice.Data("Doc_0/Signs/Sign_1/Signature.xml")),
+	}
 	issuer := []list.Role{list.RoleIssuer}
 	furtherAnchor := list.Anchor{Authority: code, Roles: issuer, Certificate: further.Certificate.Raw}
 	neighbour := list.Anchor{Authority: "another", Roles: issuer, Certificate: other.Signer.Certificate.Raw}
@@ -65,7 +70,13 @@ func TestRead(t *testing.T) {
 			{"a countersigned OFD", sign(bare, other.Signer).Zip(t), xml[:1], true, nil},
 			{"an extended OFD", bare.With("Doc_0/more.xml", nil).Zip(t), xml[:1], false, nil},
 			{"an altered OFD", bare.With("Doc_0/Document.xml", nil).Zip(t), nil, false, signedranges.ErrAltered},
-			{"an OFD with an identifier", sign(ofdtest.Document("ZZBS", "1"), own.Signer).Zip(t), nil, false, signedranges.ErrIdentified},
+			{
+				"an OFD with an identifier",
+				sign(ofdtest.Document("ZZBS", "1"), own.Signer).Zip(t),
+				nil,
+				false,
+				signedranges.ErrIdentified,
+			},
 			{"extended", slices.Concat(once.Data, []byte("%\n")), []trust.Digest{first}, false, nil},
 			{"altered", pdftest.Alter(once.Data), nil, false, signedranges.ErrAltered},
 			{"with SHA-1", withSHA1.Data, nil, false, signedranges.ErrUnchecked},

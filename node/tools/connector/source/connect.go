@@ -25,14 +25,28 @@ func connectError(location string, err error) error {
 	switch {
 	case errors.Is(err, errSignIn):
 		return err
-	case errors.Is(err, mysql.ErrUnknownPlugin), errors.Is(err, mysql.ErrCleartextPassword), errors.Is(err, mysql.ErrOldPassword):
+	case errors.Is(err, mysql.ErrUnknownPlugin), errors.Is(err, mysql.ErrCleartextPassword),
+		errors.Is(err, mysql.ErrOldPassword):
 		return errSignIn
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return fmt.Errorf("the certificate of the database %s is not trusted, has expired or has another name; add ?sslrootcert=FILE with its CA to the address", location)
-	case errors.Is(err, mysql.ErrNoTLS), strings.Contains(err.Error(), "server refused TLS"): // PostgreSQL's driver has no type for it
-		return fmt.Errorf("the server at %s offers no TLS; check the port, or add ?sslmode=disable to the address on a network that you trust", location)
+		return fmt.Errorf(
+			"the certificate of the database %s is not trusted, has expired or has another name; add ?sslrootcert=FILE with its CA to the address",
+			location,
+		)
+	case errors.Is(err, mysql.ErrNoTLS), strings.Contains(err.Error(), "server refused TLS"):
+		// PostgreSQL's driver has no type for it
+		return fmt.Errorf(
+			"the server at %s offers no TLS; check the port, or add ?sslmode=disable to the address on a network that you trust",
+			location,
+		)
 	case errors.As(err, new(*net.DNSError)), network != nil && network.Op == "dial":
-		return fmt.Errorf("no database answers at %s; check the host and the port in the address, and that the server runs", location)
+		return fmt.Errorf(
+			"no database answers at %s; check the host and the port in the address, and that the server runs",
+			location,
+		)
 	}
-	return fmt.Errorf("the server at %s does not answer like a database; check the port, and whether the address must start with postgres:// or mysql://", location)
+	return fmt.Errorf(
+		"the server at %s does not answer like a database; check the port, and whether the address must start with postgres:// or mysql://",
+		location,
+	)
 }

@@ -33,7 +33,9 @@ var ErrIncomplete = errors.New("the source is incomplete")
 var errNoCount = fmt.Errorf("%w: the server has not even sent the number of rows", ErrIncomplete)
 
 // errSignIn stands for the drivers' errors, which advise settings that the address does not have.
-var errSignIn = errors.New("the account's sign-in method is not supported; use a password with scram-sha-256 or md5 in PostgreSQL, and with caching_sha2_password, mysql_native_password or ed25519 in MySQL")
+var errSignIn = errors.New(
+	"the account's sign-in method is not supported; use a password with scram-sha-256 or md5 in PostgreSQL, and with caching_sha2_password, mysql_native_password or ed25519 in MySQL",
+)
 
 // A Database runs one query. It is safe for concurrent use.
 //
@@ -57,16 +59,21 @@ type connection interface {
 // A field describes one column of a result.
 type field struct {
 	name, quoted string
-	layout       string         // of a literal to compare it with; empty unless its type is a time
-	zone         *time.Location // of a type that has a zone and omits it in values and literals; its name is its offset. Otherwise nil
+	// of a literal to compare it with; empty unless its type is a time
+	layout string
+	// of a type that has a zone and omits it in values and literals; its name is its offset. Otherwise nil
+	zone *time.Location
 }
 
-var errAddress = errors.New("the database address: want postgres://USER:PASSWORD@HOST:PORT/DATABASE or mysql://…, with special characters percent-encoded")
+var errAddress = errors.New(
+	"the database address: want postgres://USER:PASSWORD@HOST:PORT/DATABASE or mysql://…, with special characters percent-encoded",
+)
 
 // NewDatabase checks the address. It opens no connection.
 func NewDatabase(cfg Config) (_ *Database, err error) {
 	u, err := url.Parse(strings.TrimSpace(cfg.Address))
-	if err != nil || strings.Contains(u.Opaque+u.Path+u.RawQuery+u.Fragment, "@") { // the text of err has the password, and so has a misread address
+	// the text of err has the password, and so has a misread address
+	if err != nil || strings.Contains(u.Opaque+u.Path+u.RawQuery+u.Fragment, "@") {
 		return nil, errAddress
 	}
 	options := u.Query()
@@ -76,7 +83,8 @@ func NewDatabase(cfg Config) (_ *Database, err error) {
 			options.Set("sslmode", "disable")
 		}
 	}
-	if options.Has("sslrootcert") && !slices.Contains([]string{"verify-full", "verify-ca", "require"}, options.Get("sslmode")) {
+	if options.Has("sslrootcert") &&
+		!slices.Contains([]string{"verify-full", "verify-ca", "require"}, options.Get("sslmode")) {
 		return nil, errors.New("the database address: this sslmode would ignore sslrootcert; use sslmode=verify-full")
 	}
 	u.RawQuery = strings.ReplaceAll(options.Encode(), "+", "%20")
@@ -119,12 +127,15 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 	result := Result{AsOf: time.Now()}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	watchdog := time.AfterFunc(d.cfg.Timeout, func() { cancel(fmt.Errorf("the database has sent nothing for %s", d.cfg.Timeout)) })
+	watchdog := time.AfterFunc(d.cfg.Timeout, func() {
+		cancel(fmt.Errorf("the database has sent nothing for %s", d.cfg.Timeout))
+	})
 	defer watchdog.Stop()
 
 	// The count is the last column of the same statement, so it has the same snapshot while the table changes. The outer join makes the
 	// server count only once, and gives one row of NULLs for an empty table.
-	statement := fmt.Sprintf("SELECT q.*, c.n FROM (SELECT count(*) AS n FROM %s) c LEFT JOIN %[1]s ON 1 = 1", d.table("q"))
+	statement := fmt.Sprintf("SELECT q.*, c.n FROM (SELECT count(*) AS n FROM %s) c LEFT JOIN %[1]s ON 1 = 1",
+		d.table("q"))
 	changes := d.changes.Load()
 	whole := changes == nil || since.IsZero()
 	if !whole {
@@ -180,7 +191,12 @@ func (d *Database) Read(ctx context.Context, since time.Time, each func(*Row) er
 	case arrived == 0:
 		err = errNoCount
 	case arrived != max(row.Total, 1):
-		err = fmt.Errorf("%w: the server has sent %d of %d rows; remove its limit on rows or that of its proxy, such as sql_select_limit", ErrIncomplete, arrived, row.Total)
+		err = fmt.Errorf(
+			"%w: the server has sent %d of %d rows; remove its limit on rows or that of its proxy, such as sql_select_limit",
+			ErrIncomplete,
+			arrived,
+			row.Total,
+		)
 	}
 	if err != nil {
 		return result, fmt.Errorf("reading the database: %w", cmp.Or(context.Cause(ctx), err))
@@ -216,13 +232,19 @@ func (d *Database) prepareChanges(fields []field, order []Column) bool {
 		end = ")"
 	}
 	d.changes.Store(new(func(since time.Time) string {
-		return fmt.Sprintf("%s WHERE q.%s >= '%s'%s", start, changed.quoted, since.In(cmp.Or(changed.zone, d.cfg.Zone)).Format(changed.layout), end)
+		return fmt.Sprintf("%s WHERE q.%s >= '%s'%s",
+			start, changed.quoted, since.In(cmp.Or(changed.zone, d.cfg.Zone)).Format(changed.layout), end)
 	}))
 	return true
 }
 
 // query runs a statement on the idle connection or a new one. It keeps no connection that has failed.
-func (d *Database) query(ctx context.Context, statement string, header func([]field) error, row func([][]byte) error) (err error) {
+func (d *Database) query(
+	ctx context.Context,
+	statement string,
+	header func([]field) error,
+	row func([][]byte) error,
+) (err error) {
 	var c connection
 	select {
 	case c = <-d.idle:

@@ -73,7 +73,12 @@ func mysqlTLS(u *url.URL) (*tls.Config, error) {
 	return &tls.Config{ServerName: u.Hostname(), RootCAs: roots}, nil
 }
 
-func (m mysqlSession) query(ctx context.Context, statement string, header func([]field) error, row func([][]byte) error) error {
+func (m mysqlSession) query(
+	ctx context.Context,
+	statement string,
+	header func([]field) error,
+	row func([][]byte) error,
+) error {
 	err := m.read(ctx, statement, header, row)
 	if refused, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		return withoutValues(string(refused.SQLState[:]), err)
@@ -81,7 +86,12 @@ func (m mysqlSession) query(ctx context.Context, statement string, header func([
 	return err
 }
 
-func (m mysqlSession) read(ctx context.Context, statement string, header func([]field) error, row func([][]byte) error) error {
+func (m mysqlSession) read(
+	ctx context.Context,
+	statement string,
+	header func([]field) error,
+	row func([][]byte) error,
+) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // after a failure, this ends the transaction without reading the rest
 	tx, err := m.db.BeginTx(ctx, &sql.TxOptions{Isolation: sql.LevelReadCommitted, ReadOnly: true})

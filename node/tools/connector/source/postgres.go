@@ -33,13 +33,20 @@ func postgreSQL(u *url.URL) (func(context.Context) (connection, error), error) {
 }
 
 // unknownSignIn matches the driver's errors for a method that it lacks, such as GSSAPI or openGauss's sha256. They have no type.
-var unknownSignIn = regexp.MustCompile(`GSS auth|unknown authentication type|AuthType\w+ is unimplemented|does not support SCRAM-SHA-256($|[^-])`)
+var unknownSignIn = regexp.MustCompile(
+	`GSS auth|unknown authentication type|AuthType\w+ is unimplemented|does not support SCRAM-SHA-256($|[^-])`,
+)
 
 // beginPostgres turns row_security off, which makes a query fail if a policy would filter its rows. Older relatives lack that setting.
 const beginPostgres = "BEGIN ISOLATION LEVEL READ COMMITTED READ ONLY; SET LOCAL DateStyle = ISO; " +
 	"SELECT SET_CONFIG(NAME, 'off', TRUE) FROM PG_SETTINGS WHERE NAME = 'row_security'"
 
-func (p postgres) query(ctx context.Context, statement string, header func([]field) error, row func([][]byte) error) error {
+func (p postgres) query(
+	ctx context.Context,
+	statement string,
+	header func([]field) error,
+	row func([][]byte) error,
+) error {
 	if err := p.conn.Exec(ctx, beginPostgres).Close(); err != nil {
 		return err
 	}
@@ -79,10 +86,13 @@ func (p postgres) explain(refused *pgconn.PgError) error {
 	)
 	switch {
 	case refused.Routine == "check_enable_rls":
-		return fmt.Errorf("%w: row-level security may hide rows from this account; give it BYPASSRLS: %w", ErrIncomplete, refused)
+		return fmt.Errorf("%w: row-level security may hide rows from this account; give it BYPASSRLS: %w",
+			ErrIncomplete, refused)
 	case refused.Code == notInRepertoire || refused.Code == untranslatable:
-		return fmt.Errorf("the database has the encoding %s, and a value cannot be sent as UTF-8; convert its column in the query, as docs/issue/database.md shows",
-			p.conn.ParameterStatus("server_encoding"))
+		return fmt.Errorf(
+			"the database has the encoding %s, and a value cannot be sent as UTF-8; convert its column in the query, as docs/issue/database.md shows",
+			p.conn.ParameterStatus("server_encoding"),
+		)
 	}
 	return withoutValues(refused.Code, refused)
 }

@@ -44,10 +44,23 @@ const (
 
 // names has the names of each column, the English one first.
 var names = [columns][]string{
-	{"identifier", fields.Identifier.Chinese()}, {"handle", "状态句柄"}, {"subject", "主体"},
-	{"file", "文件"}, {"digest", "文件摘要"}, {"content", "文件内容"}, {"localNumber", "本省证照号码"}, {"status", "状态", "证照状态"},
-	{"effective", "生效时间", "生效日期"}, {"expires", fields.Until.Chinese()}, {"reason", "原因"},
-	{"sourceCode", "源状态码"}, {"changed", "更新时间", "修改时间"}, {"kind", "类别"}, {"predecessor"}, {"successor"}, {"corrects"},
+	{"identifier", fields.Identifier.Chinese()},
+	{"handle", "状态句柄"},
+	{"subject", "主体"},
+	{"file", "文件"},
+	{"digest", "文件摘要"},
+	{"content", "文件内容"},
+	{"localNumber", "本省证照号码"},
+	{"status", "状态", "证照状态"},
+	{"effective", "生效时间", "生效日期"},
+	{"expires", fields.Until.Chinese()},
+	{"reason", "原因"},
+	{"sourceCode", "源状态码"},
+	{"changed", "更新时间", "修改时间"},
+	{"kind", "类别"},
+	{"predecessor"},
+	{"successor"},
+	{"corrects"},
 }
 
 // standard has the columns that are fields of a licence, and so also have all names of those.
@@ -55,12 +68,18 @@ var standard = map[fields.Field]Column{fields.Identifier: Identifier, fields.Unt
 
 // A Row is one row of a source. An empty field is NULL or absent. A source reuses the Row for the next one.
 type Row struct {
-	Fields    [columns]string // without surrounding white space, except for Content
-	Line      int             // in a file, from 1; 0 in a database
-	Total     int             // the number of rows that this read will have; 0 if it follows changes
-	Spelling  uint32          // a checksum of the name as stored, by which a read of changes finds the licence's other rows; 0 if it does not
-	Dated     bool            // the source has the column Changed
-	Malformed bool            // the line could not be read; Fields has what was found
+	// without surrounding white space, except for Content
+	Fields [columns]string
+	// in a file, from 1; 0 in a database
+	Line int
+	// the number of rows that this read will have; 0 if it follows changes
+	Total int
+	// a checksum of the name as stored, by which a read of changes finds the licence's other rows; 0 if it does not
+	Spelling uint32
+	// the source has the column Changed
+	Dated bool
+	// the line could not be read; Fields has what was found
+	Malformed bool
 }
 
 // A Result describes a complete read.
@@ -101,9 +120,13 @@ func readHeader(header []string, certain bool) (order []Column, _ error) {
 	for i, name := range header {
 		c, known := columnOf(name)
 		if !known && certain {
-			return nil, fmt.Errorf("column %d has the unknown name %.64q; drop it, or rename it (in a query with AS) to one of: %s", i+1, name, knownNames())
+			return nil, fmt.Errorf(
+				"column %d has the unknown name %.64q; drop it, or rename it (in a query with AS) to one of: %s",
+				i+1, name, knownNames(),
+			)
 		} else if !known {
-			return nil, fmt.Errorf("column %d has an unknown name; the first line must name the columns, from: %s", i+1, knownNames())
+			return nil, fmt.Errorf("column %d has an unknown name; the first line must name the columns, from: %s",
+				i+1, knownNames())
 		}
 		if slices.Contains(order, c) {
 			return nil, fmt.Errorf("column %s appears twice", names[c][0])
@@ -111,7 +134,9 @@ func readHeader(header []string, certain bool) (order []Column, _ error) {
 		order = append(order, c)
 	}
 	if !slices.Contains(order, Status) || slices.Min(order) > Content {
-		return nil, errors.New("a column is missing: want status, and handle, identifier, subject, file, digest or content")
+		return nil, errors.New(
+			"a column is missing: want status, and handle, identifier, subject, file, digest or content",
+		)
 	}
 	return order, nil
 }

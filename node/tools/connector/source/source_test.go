@@ -50,11 +50,15 @@ func TestParseTime(t *testing.T) {
 }
 
 func readFile(text string) (rows []string, _ error) {
-	_, err := source.File{Content: strings.NewReader(text)}.Read(context.Background(), time.Time{}, func(r *source.Row) error {
-		fields := slices.DeleteFunc(slices.Clone(r.Fields[:]), func(f string) bool { return f == "" })
-		rows = append(rows, fmt.Sprint(r.Line, fields, r.Malformed))
-		return nil
-	})
+	_, err := source.File{Content: strings.NewReader(text)}.Read(
+		context.Background(),
+		time.Time{},
+		func(r *source.Row) error {
+			fields := slices.DeleteFunc(slices.Clone(r.Fields[:]), func(f string) bool { return f == "" })
+			rows = append(rows, fmt.Sprint(r.Line, fields, r.Malformed))
+			return nil
+		},
+	)
 	return rows, err
 }
 
@@ -71,10 +75,27 @@ var files = []struct{ name, text, want string }{
 	{"bytes of no encoding", "handle,status\nA,\xfe\x59\nB,\xff\n", "2 [A \u9fb4] false|3 [B \xff] true"},
 	{"the names of fields", "ZZBS,status,有效期止\nA,valid,长期\n", "2 [A valid 长期] false"},
 	{"a line that is cut", "HANDLE,status,reason\nA,valid\n", "2 [A valid] true"},
-	{"JSON", `{"handle":"A","状态":7,"reason":null,"corrects":{"position":3,"index":1}}` + "\n" + `{"handle":"B","statu":"x"}` + "\n{", "1 [A 7 3/1] false|2 [B] true|3 [] true"},
-	{"no header", "SECRET,valid\n", "line 1: column 1 has an unknown name; the first line must name the columns, from: " + known},
-	{"a wrong name", "handle,zt\n", `line 1: column 2 has the unknown name "zt"; drop it, or rename it (in a query with AS) to one of: ` + known},
-	{"no status", "handle,reason\n", "line 1: a column is missing: want status, and handle, identifier, subject, file, digest or content"},
+	{
+		"JSON",
+		`{"handle":"A","状态":7,"reason":null,"corrects":{"position":3,"index":1}}` + "\n" +
+			`{"handle":"B","statu":"x"}` + "\n{",
+		"1 [A 7 3/1] false|2 [B] true|3 [] true",
+	},
+	{
+		"no header",
+		"SECRET,valid\n",
+		"line 1: column 1 has an unknown name; the first line must name the columns, from: " + known,
+	},
+	{
+		"a wrong name",
+		"handle,zt\n",
+		`line 1: column 2 has the unknown name "zt"; drop it, or rename it (in a query with AS) to one of: ` + known,
+	},
+	{
+		"no status",
+		"handle,reason\n",
+		"line 1: a column is missing: want status, and handle, identifier, subject, file, digest or content",
+	},
 	{"a column twice", "handle,status,状态\n", "line 1: column status appears twice"},
 	{"a long line", "handle,status\n" + strings.Repeat("x", 9000), "line 2 has more than 8192 bytes"},
 }
@@ -94,10 +115,14 @@ func TestFile(t *testing.T) {
 func TestRowsHaveTheTotal(t *testing.T) {
 	for _, text := range []string{"handle,status\nA,valid\n,\nB,valid\n", "{}\n\n{}"} {
 		var totals []int
-		_, err := source.File{Content: strings.NewReader(text)}.Read(t.Context(), time.Time{}, func(r *source.Row) error {
-			totals = append(totals, r.Total)
-			return nil
-		})
+		_, err := source.File{Content: strings.NewReader(text)}.Read(
+			t.Context(),
+			time.Time{},
+			func(r *source.Row) error {
+				totals = append(totals, r.Total)
+				return nil
+			},
+		)
 		if err != nil || !slices.Equal(totals, []int{2, 2}) {
 			t.Errorf("Read(%q) gives the totals %v, %v, want 2 twice", text, totals, err)
 		}
@@ -118,10 +143,19 @@ func FuzzFile(f *testing.F) {
 
 func TestWrongAddressesHideThePassword(t *testing.T) {
 	for _, address := range []string{
-		"host=db password=SECRET", "oracle://u:SECRET@db/x", "postgres://u:SECRET%zz@db/x", "postgres://u:12/SECRET@db/x", "postgres://u:SECRET@db/x?sslmode=maybe",
-		"postgres://u:12?SECRET@db/x", "postgres://u:12#SECRET@db/x", "postgres://u:SECRET@db/x?sslmode=disable&sslrootcert=/missing",
-		"postgres://u:SECRET@localhost/x?sslrootcert=/missing", "mysql://u:SECRET@localhost/x?sslrootcert=/missing",
-		"mysql://u:SECRET@db/x?sslmode=prefer", "mysql://u:SECRET@db/x?allowAllFiles=true", "mysql://u:SECRET@db/x?sslrootcert=/missing",
+		"host=db password=SECRET",
+		"oracle://u:SECRET@db/x",
+		"postgres://u:SECRET%zz@db/x",
+		"postgres://u:12/SECRET@db/x",
+		"postgres://u:SECRET@db/x?sslmode=maybe",
+		"postgres://u:12?SECRET@db/x",
+		"postgres://u:12#SECRET@db/x",
+		"postgres://u:SECRET@db/x?sslmode=disable&sslrootcert=/missing",
+		"postgres://u:SECRET@localhost/x?sslrootcert=/missing",
+		"mysql://u:SECRET@localhost/x?sslrootcert=/missing",
+		"mysql://u:SECRET@db/x?sslmode=prefer",
+		"mysql://u:SECRET@db/x?allowAllFiles=true",
+		"mysql://u:SECRET@db/x?sslrootcert=/missing",
 	} {
 		_, err := source.NewDatabase(source.Config{Address: address})
 		if err == nil || strings.Contains(err.Error(), "SECRET") {
@@ -141,9 +175,15 @@ func TestWrongPortNamesTheRemedy(t *testing.T) {
 			c.Close()
 		}
 	}()
-	for host, want := range map[string]string{"127.0.0.1:1": "no database answers at", other.Addr().String(): "does not answer like a database"} {
+	for host, want := range map[string]string{
+		"127.0.0.1:1":         "no database answers at",
+		other.Addr().String(): "does not answer like a database",
+	} {
 		for _, scheme := range []string{"postgres", "mysql"} {
-			db, err := source.NewDatabase(source.Config{Address: scheme + "://reader:SECRET@" + host + "/licences", Query: "SELECT 1"})
+			db, err := source.NewDatabase(source.Config{
+				Address: scheme + "://reader:SECRET@" + host + "/licences",
+				Query:   "SELECT 1",
+			})
 			if err == nil {
 				_, err = db.Read(t.Context(), time.Time{}, nil)
 			}

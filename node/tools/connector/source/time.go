@@ -12,7 +12,12 @@ var ErrNoTime = errors.New("not a time")
 
 // The layouts of times, as databases and spreadsheets write them. time.Parse also accepts a fraction after the seconds.
 var (
-	withZone    = []string{"2006-01-02 15:04:05Z07", "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05Z0700", "2006-01-02 15:04:05Z07:00:00"}
+	withZone = []string{
+		"2006-01-02 15:04:05Z07",
+		"2006-01-02 15:04:05Z07:00",
+		"2006-01-02 15:04:05Z0700",
+		"2006-01-02 15:04:05Z07:00:00",
+	}
 	withoutZone = []string{"2006-1-2 15:04:05", "2006-1-2", "2006-1-2 15:04", "20060102", "20060102150405"}
 )
 
@@ -20,7 +25,12 @@ var (
 // text and for what databases write in place of a date: up to 1970-01-02 in any zone, or in the year 9999. A server east of UTC prints
 // the last second of that year as 10000-01-01.
 func ParseTime(text string, zone *time.Location) (time.Time, error) {
-	if text == "" || text == "infinity" || text == "-infinity" || text == "长期" || strings.HasPrefix(text, "0000") || strings.HasPrefix(text, "10000-01-01") {
+	if text == "" ||
+		text == "infinity" ||
+		text == "-infinity" ||
+		text == "长期" ||
+		strings.HasPrefix(text, "0000") ||
+		strings.HasPrefix(text, "10000-01-01") {
 		return time.Time{}, nil
 	}
 	text = strings.ReplaceAll(strings.Replace(text, "T", " ", 1), "/", "-")

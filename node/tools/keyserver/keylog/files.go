@@ -95,7 +95,11 @@ func (c *Config) create(name string, v any) (line, error) {
 	if err != nil {
 		return line{}, err
 	}
-	return line{check: check, end: int64(len(data))}, atomicfile.Replace(filepath.Join(c.Dir, name), data, func(string) error { return nil })
+	return line{check: check, end: int64(len(data))}, atomicfile.Replace(
+		filepath.Join(c.Dir, name),
+		data,
+		func(string) error { return nil },
+	)
 }
 
 // verify checks all files of x and counts their lines.

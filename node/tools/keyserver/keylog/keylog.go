@@ -73,7 +73,11 @@ func Open(cfg Config) (*Log, error) {
 			return nil, err
 		}
 	}
-	l := &Log{cfg: cfg, counted: map[Entry]uint64{}, state: state{keys: map[trust.KeyID]keyclient.Key{}, marks: map[string]keyclient.HighWaterMark{}}}
+	l := &Log{
+		cfg:     cfg,
+		counted: map[Entry]uint64{},
+		state:   state{keys: map[trust.KeyID]keyclient.Key{}, marks: map[string]keyclient.HighWaterMark{}},
+	}
 	lines, err := cfg.read(extentFile, nil)
 	if err != nil {
 		return nil, err

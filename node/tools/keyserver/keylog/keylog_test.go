@@ -82,7 +82,14 @@ func TestTampering(t *testing.T) {
 			before := trusttest.Must(os.ReadFile(path))
 			check(t, os.Remove(path))
 			if change != nil {
-				check(t, os.WriteFile(path, slices.Concat(change(slices.Collect(bytes.Lines(bytes.Clone(before))))...), 0o600))
+				check(
+					t,
+					os.WriteFile(
+						path,
+						slices.Concat(change(slices.Collect(bytes.Lines(bytes.Clone(before))))...),
+						0o600,
+					),
+				)
 			}
 			if file != extentFile && l.Verify().Problem == "" {
 				t.Errorf("%s, %s: Verify found nothing", file, name)

@@ -28,16 +28,21 @@ const (
 
 // An Entry is one line of the usage log. It contains no message and no secret.
 type Entry struct {
-	Time          trust.Time               `json:"time"`
-	Op            string                   `json:"op"`
-	By            string                   `json:"by,omitzero"`
-	Key           trust.KeyID              `json:"key,omitzero"`
-	Role          keyclient.Role           `json:"role,omitzero"`
-	Kind          string                   `json:"kind,omitzero"`    // of the statement
-	Input         trust.Digest             `json:"input,omitzero"`   // SM3 of the message, ciphertext or purpose
-	Count         uint64                   `json:"count,omitzero"`   // of equal uses that Count merged
-	Failure       string                   `json:"failure,omitzero"` // a failed operation changes only the key's count of failures
-	Reason        string                   `json:"reason,omitzero"`  // as an operator gave it
+	Time trust.Time     `json:"time"`
+	Op   string         `json:"op"`
+	By   string         `json:"by,omitzero"`
+	Key  trust.KeyID    `json:"key,omitzero"`
+	Role keyclient.Role `json:"role,omitzero"`
+	// of the statement
+	Kind string `json:"kind,omitzero"`
+	// SM3 of the message, ciphertext or purpose
+	Input trust.Digest `json:"input,omitzero"`
+	// of equal uses that Count merged
+	Count uint64 `json:"count,omitzero"`
+	// a failed operation changes only the key's count of failures
+	Failure string `json:"failure,omitzero"`
+	// as an operator gave it
+	Reason        string                   `json:"reason,omitzero"`
 	HighWaterMark *keyclient.HighWaterMark `json:"highWaterMark,omitzero"`
 	Origin        *keyclient.Origin        `json:"origin,omitzero"` // with OpCreate and OpEnrol
 	Start         *start                   `json:"start,omitzero"`
@@ -130,7 +135,11 @@ func (s *state) apply(e *Entry) {
 func (s *state) sorted() ([]keyclient.Key, []keyclient.HighWaterMark) {
 	keys := slices.AppendSeq([]keyclient.Key{}, maps.Values(s.keys))
 	slices.SortFunc(keys, func(a, b keyclient.Key) int {
-		return cmp.Or(cmp.Compare(a.Origin.Made, b.Origin.Made), cmp.Compare(a.Origin.Label, b.Origin.Label), slices.Compare(a.ID[:], b.ID[:]))
+		return cmp.Or(
+			cmp.Compare(a.Origin.Made, b.Origin.Made),
+			cmp.Compare(a.Origin.Label, b.Origin.Label),
+			slices.Compare(a.ID[:], b.ID[:]),
+		)
 	})
 	marks := slices.AppendSeq([]keyclient.HighWaterMark{}, maps.Values(s.marks))
 	slices.SortFunc(marks, func(a, b keyclient.HighWaterMark) int { return cmp.Compare(a.Series, b.Series) })

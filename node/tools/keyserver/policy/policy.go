@@ -62,7 +62,8 @@ const preMasterSize = 48
 
 // Decrypt returns an error unless a key of role may decrypt ciphertext.
 func Decrypt(role keyclient.Role, ciphertext []byte) error {
-	if !Decrypts(role) || (role == keyclient.RoleTLCPEncrypt && len(ciphertext) != sm2sig.CiphertextOverhead+preMasterSize) {
+	if !Decrypts(role) ||
+		(role == keyclient.RoleTLCPEncrypt && len(ciphertext) != sm2sig.CiphertextOverhead+preMasterSize) {
 		return fmt.Errorf("a key of role %s does not decrypt this", role)
 	}
 	return nil
@@ -70,7 +71,9 @@ func Decrypt(role keyclient.Role, ciphertext []byte) error {
 
 // Derive returns an error unless a key of role may derive a key for purpose.
 func Derive(role keyclient.Role, purpose []byte) error {
-	if (role != keyclient.RoleClusterSecret && role != keyclient.RoleStorage) || !bytes.HasPrefix(purpose, []byte("hutong/v1/")) || len(purpose) > 256 {
+	if (role != keyclient.RoleClusterSecret && role != keyclient.RoleStorage) ||
+		!bytes.HasPrefix(purpose, []byte("hutong/v1/")) ||
+		len(purpose) > 256 {
 		return fmt.Errorf("a key of role %s derives no key for this purpose", role)
 	}
 	return nil

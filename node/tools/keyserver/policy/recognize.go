@@ -53,7 +53,10 @@ func recognize(message []byte) (kind string, payload []byte) {
 // envelope reverses dsse.PAE.
 func envelope(message []byte) (kind string, payload []byte) {
 	p := bytes.SplitN(message, []byte(" "), 5)
-	if len(p) != 5 || string(p[0]) != "DSSEv1" || string(p[1]) != strconv.Itoa(len(p[2])) || string(p[3]) != strconv.Itoa(len(p[4])) {
+	if len(p) != 5 ||
+		string(p[0]) != "DSSEv1" ||
+		string(p[1]) != strconv.Itoa(len(p[2])) ||
+		string(p[3]) != strconv.Itoa(len(p[4])) {
 		return "", nil
 	}
 	return envelopeKinds[string(p[2])], p[4]
@@ -62,7 +65,9 @@ func envelope(message []byte) (kind string, payload []byte) {
 func keyProof(message []byte) string {
 	for _, role := range []national.Role{national.RoleNational, national.RoleList, national.RoleHead} {
 		code, found := bytes.CutPrefix(message, national.KeyProofMessage(role, ""))
-		if found && ((role == national.RoleNational && len(code) == 0) || (role != national.RoleNational && trust.Province(code).Valid())) {
+		if found &&
+			((role == national.RoleNational && len(code) == 0) ||
+				(role != national.RoleNational && trust.Province(code).Valid())) {
 			return "key-proof-" + string(role)
 		}
 	}
@@ -89,7 +94,9 @@ func cose(message []byte) string {
 	var header struct {
 		Type string `cbor:"16,keyasint"`
 	}
-	if !bytes.HasPrefix(message, []byte("\x84\x6aSignature1")) || cbor.Unmarshal(message, &s) != nil || strictCBOR.Unmarshal(s.Protected, &header) != nil {
+	if !bytes.HasPrefix(message, []byte("\x84\x6aSignature1")) ||
+		cbor.Unmarshal(message, &s) != nil ||
+		strictCBOR.Unmarshal(s.Protected, &header) != nil {
 		return ""
 	}
 	if string(s.External) != header.Type {
@@ -116,7 +123,10 @@ var structures = []struct {
 	kind string
 	tags []asn1.Tag
 }{
-	{"certificate", []asn1.Tag{0xa0, asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, asn1.SEQUENCE, asn1.SEQUENCE, asn1.SEQUENCE}},
+	{
+		"certificate",
+		[]asn1.Tag{0xa0, asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, asn1.SEQUENCE, asn1.SEQUENCE, asn1.SEQUENCE},
+	},
 	{"crl", []asn1.Tag{asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, asn1.UTCTime}},
 	{"crl", []asn1.Tag{asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, asn1.GeneralizedTime}},
 	{"certificate-request", []asn1.Tag{asn1.INTEGER, asn1.SEQUENCE, asn1.SEQUENCE, 0xa0}},

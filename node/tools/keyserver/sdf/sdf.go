@@ -48,7 +48,9 @@ type Settings struct {
 func (s Settings) check() error {
 	if !filepath.IsAbs(s.Program) || !filepath.IsAbs(s.Library) || s.MasterIndex == 0 ||
 		s.Sessions < 1 || s.Sessions > 64 || s.TimeoutSeconds < 1 || s.TimeoutSeconds > 60 {
-		return errors.New("a device needs absolute paths, a master index from 1, 1 to 64 sessions and a timeout of 1 to 60 seconds")
+		return errors.New(
+			"a device needs absolute paths, a master index from 1, 1 to 64 sessions and a timeout of 1 to 60 seconds",
+		)
 	}
 	return nil
 }

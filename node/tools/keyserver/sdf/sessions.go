@@ -147,7 +147,11 @@ func (d *Device) start() (*session, error) {
 	defer requests.Close()
 	defer responses.Close()
 	// Vendors' libraries print their arguments, so the standard streams lead nowhere.
-	process := exec.Command(d.settings.Program, fmt.Sprint("-short-decrypt=", d.settings.ShortDecrypt), d.settings.Library)
+	process := exec.Command(
+		d.settings.Program,
+		fmt.Sprint("-short-decrypt=", d.settings.ShortDecrypt),
+		d.settings.Library,
+	)
 	process.ExtraFiles = []*os.File{requests, responses}
 	err := cmp.Or(err1, err2)
 	if err == nil {
@@ -163,7 +167,8 @@ func (d *Device) start() (*session, error) {
 
 func (s *session) call(request frame.Frame) ([]byte, error) {
 	var response frame.Frame
-	err := cmp.Or(s.from.SetDeadline(time.Now().Add(s.timeout)), frame.Write(s.to, request)) // a request fits into the pipe
+	// a request fits into the pipe
+	err := cmp.Or(s.from.SetDeadline(time.Now().Add(s.timeout)), frame.Write(s.to, request))
 	if err == nil {
 		response, err = frame.Read(s.from)
 	}

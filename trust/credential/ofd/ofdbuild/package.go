@@ -41,9 +41,23 @@ func Document(metadata ...string) Files {
 	}
 	const ns = `xmlns:ofd="http://www.ofdspec.org/2016"`
 	return Files{
-		{"OFD.xml", []byte(`<?xml version="1.0" encoding="UTF-8"?><ofd:OFD ` + ns + ` DocType="OFD" Version="1.1"><ofd:DocBody><ofd:DocInfo><ofd:DocID>1</ofd:DocID><ofd:CustomDatas>` +
-			custom.String() + `</ofd:CustomDatas></ofd:DocInfo><ofd:DocRoot>Doc_0/Document.xml</ofd:DocRoot><ofd:Signatures>/` + ListFile + `</ofd:Signatures></ofd:DocBody></ofd:OFD>`)},
-		{"Doc_0/Document.xml", []byte(`<ofd:Document ` + ns + `><ofd:CommonData><ofd:PublicRes>PublicRes.xml</ofd:PublicRes></ofd:CommonData><ofd:Pages><ofd:Page ID="1" BaseLoc="Pages/Page_0/Content.xml"/></ofd:Pages></ofd:Document>`)},
+		{
+			"OFD.xml",
+			[]byte(
+				`<?xml version="1.0" encoding="UTF-8"?><ofd:OFD ` + ns +
+					` DocType="OFD" Version="1.1"><ofd:DocBody><ofd:DocInfo><ofd:DocID>1</ofd:DocID><ofd:CustomDatas>` +
+					custom.String() +
+					`</ofd:CustomDatas></ofd:DocInfo><ofd:DocRoot>Doc_0/Document.xml</ofd:DocRoot><ofd:Signatures>/` +
+					ListFile + `</ofd:Signatures></ofd:DocBody></ofd:OFD>`,
+			),
+		},
+		{
+			"Doc_0/Document.xml",
+			[]byte(
+				`<ofd:Document ` + ns +
+					`><ofd:CommonData><ofd:PublicRes>PublicRes.xml</ofd:PublicRes></ofd:CommonData><ofd:Pages><ofd:Page ID="1" BaseLoc="Pages/Page_0/Content.xml"/></ofd:Pages></ofd:Document>`,
+			),
+		},
 		{"Doc_0/PublicRes.xml", []byte(`<ofd:Res ` + ns + `/>`)},
 		{PageFile, []byte(`<ofd:Page ` + ns + `><ofd:Content>证照</ofd:Content></ofd:Page>`)},
 		{ListFile, []byte(`<ofd:Signatures ` + ns + `></ofd:Signatures>`)},
@@ -59,7 +73,8 @@ func (f Files) ListSignature(kind, relative string) (listed Files, dir string) {
 	if relative != "" {
 		relative = ` Relative="` + relative + `"`
 	}
-	line := fmt.Sprintf(`<ofd:Signature ID="s%d" Type="%s" BaseLoc="/%sSignature.xml"%s/></ofd:Signatures>`, n+1, kind, dir, relative)
+	line := fmt.Sprintf(`<ofd:Signature ID="s%d" Type="%s" BaseLoc="/%sSignature.xml"%s/></ofd:Signatures>`,
+		n+1, kind, dir, relative)
 	return f.With(ListFile, bytes.Replace(list, []byte("</ofd:Signatures>"), []byte(line), 1)), dir
 }
 
@@ -89,9 +104,14 @@ func (s SignedInfo) XML(files Files) []byte {
 		method = digests.SM3
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, `<ofd:Signature xmlns:ofd="http://www.ofdspec.org/2016"><ofd:SignedInfo><ofd:Provider ProviderName="t"/>`+
-		`<ofd:SignatureMethod>1.2.156.10197.1.501</ofd:SignatureMethod><ofd:SignatureDateTime>%s</ofd:SignatureDateTime>`+
-		`<ofd:References CheckMethod="%s">`, s.DateTime, cmp.Or(s.CheckMethod, "1.2.156.10197.1.401"))
+	fmt.Fprintf(
+		&b,
+		`<ofd:Signature xmlns:ofd="http://www.ofdspec.org/2016"><ofd:SignedInfo><ofd:Provider ProviderName="t"/>`+
+			`<ofd:SignatureMethod>1.2.156.10197.1.501</ofd:SignatureMethod><ofd:SignatureDateTime>%s</ofd:SignatureDateTime>`+
+			`<ofd:References CheckMethod="%s">`,
+		s.DateTime,
+		cmp.Or(s.CheckMethod, "1.2.156.10197.1.401"),
+	)
 	for _, file := range files {
 		if s.Cover(file.Name) {
 			fmt.Fprintf(&b, `<ofd:Reference FileRef="%s"><ofd:CheckValue>%s</ofd:CheckValue></ofd:Reference>`,

@@ -55,14 +55,27 @@ func (s SealInfo) DER() []byte {
 		}
 	}
 	header := der.Sequence(der.IA5("ES"), der.Int(s.Version), der.IA5("HUTONG"))
-	property := der.Sequence(der.Int(organization), der.Element(asn1.UTF8String, []byte(s.Name)),
-		der.If(s.Version != 1, der.Int(listType)), der.Sequence(signers...), moment(s.Created), moment(s.From), moment(s.Until))
+	property := der.Sequence(
+		der.Int(organization),
+		der.Element(asn1.UTF8String, []byte(s.Name)),
+		der.If(s.Version != 1, der.Int(listType)),
+		der.Sequence(signers...),
+		moment(s.Created),
+		moment(s.From),
+		moment(s.Until),
+	)
 	shown := s.Picture
 	if shown.Data == nil {
 		shown = Picture{"PNG", []byte("picture")}
 	}
 	picture := der.Sequence(der.IA5(shown.Type), der.Octets(shown.Data), der.Int(millimetres), der.Int(millimetres))
-	return der.Sequence(header, der.IA5(cmp.Or(s.ID, "seal-1")), property, picture, der.If(len(s.Extensions) > 0, der.Sequence(s.Extensions...)))
+	return der.Sequence(
+		header,
+		der.IA5(cmp.Or(s.ID, "seal-1")),
+		property,
+		picture,
+		der.If(len(s.Extensions) > 0, der.Sequence(s.Extensions...)),
+	)
 }
 
 // Sign returns content followed by the signer's certificate and signature. GB/T 38540 uses this form for seals and for signed values.
@@ -81,7 +94,13 @@ func ToSign(seal []byte, at trust.Time, data []byte, property string) []byte {
 }
 
 // Seal returns the package with a v4 signature that uses seal and covers every file but the signature list.
-func (f Files) Seal(seal []byte, key *sm2sig.PrivateKey, certificate []byte, at trust.Time, stamps ...string) (Files, error) {
+func (f Files) Seal(
+	seal []byte,
+	key *sm2sig.PrivateKey,
+	certificate []byte,
+	at trust.Time,
+	stamps ...string,
+) (Files, error) {
 	f, dir := f.ListSignature("Seal", "")
 	xml := SignedInfo{DateTime: at.Std().Format(TimeLayout), Stamps: stamps}.XML(f)
 	value, err := Sign(ToSign(seal, at, xml, "/"+dir+"Signature.xml"), key, certificate)

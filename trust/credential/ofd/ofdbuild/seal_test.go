@@ -12,7 +12,13 @@ import (
 func TestSealedDocumentVerifies(t *testing.T) {
 	a := ofdtest.NewAuthority(t, "")
 	signer := a.Signer.Certificate.Raw
-	info := ofdbuild.SealInfo{Version: 4, Signers: [][]byte{signer}, Created: ofdtest.Begin, From: ofdtest.Begin, Until: ofdtest.End}
+	info := ofdbuild.SealInfo{
+		Version: 4,
+		Signers: [][]byte{signer},
+		Created: ofdtest.Begin,
+		From:    ofdtest.Begin,
+		Until:   ofdtest.End,
+	}
 	seal, err := ofdbuild.Sign(info.DER(), a.Maker.Key, a.Maker.Certificate.Raw)
 	if err != nil {
 		t.Fatal(err)
@@ -21,7 +27,10 @@ func TestSealedDocumentVerifies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for want, files := range map[sealcheck.Outcome]ofdbuild.Files{sealcheck.Passed: files, sealcheck.Failed: files.With(ofdbuild.PageFile, []byte("<a/>"))} {
+	for want, files := range map[sealcheck.Outcome]ofdbuild.Files{
+		sealcheck.Passed: files,
+		sealcheck.Failed: files.With(ofdbuild.PageFile, []byte("<a/>")),
+	} {
 		p, err := ofd.Open(ofdtest.Files(files).Zip(t), nil)
 		if err != nil {
 			t.Fatal(err)

@@ -43,7 +43,12 @@ func NewAuthority(t T, code string) *Authority {
 	t.Helper()
 	a := new(Authority)
 	a.CA = Root(t, "Test Seal CA")
-	a.Signer = a.Issue(t, certs.Template{CommonName: "Test Signer", OrganizationCode: code, NotBefore: Begin, NotAfter: End})
+	a.Signer = a.Issue(t, certs.Template{
+		CommonName:       "Test Signer",
+		OrganizationCode: code,
+		NotBefore:        Begin,
+		NotAfter:         End,
+	})
 	a.Maker = a.Issue(t, certs.Template{CommonName: "Test Seal Maker", NotBefore: Begin, NotAfter: End})
 	return a
 }
@@ -52,7 +57,13 @@ func NewAuthority(t T, code string) *Authority {
 func Root(t T, name string) Holder {
 	t.Helper()
 	key := newKey(t)
-	der, err := certs.SelfSigned(rand.Reader, certs.Template{CommonName: name, NotBefore: Begin, NotAfter: End, CA: true, PathLen: -1}, key)
+	der, err := certs.SelfSigned(rand.Reader, certs.Template{
+		CommonName: name,
+		NotBefore:  Begin,
+		NotAfter:   End,
+		CA:         true,
+		PathLen:    -1,
+	}, key)
 	return holder(t, der, err, key)
 }
 

@@ -55,7 +55,8 @@ func (f Files) Sign(t T, s Signing) Files {
 	}.XML(files)
 	var extra []byte
 	for _, name := range s.Extra {
-		extra = fmt.Appendf(extra, `<ofd:Reference FileRef="%s"><ofd:CheckValue>AAAA</ofd:CheckValue></ofd:Reference>`, name)
+		extra = fmt.Appendf(extra, `<ofd:Reference FileRef="%s"><ofd:CheckValue>AAAA</ofd:CheckValue></ofd:Reference>`,
+			name)
 	}
 	xml = slices.Insert(xml, bytes.LastIndex(xml, []byte("</ofd:References>")), extra...)
 	if s.XML != nil {
@@ -66,7 +67,10 @@ func (f Files) Sign(t T, s Signing) Files {
 	if s.ValueBytes != nil {
 		value = s.ValueBytes(value)
 	}
-	return append(Files(files), File{Name: dir + "Signature.xml", Data: xml}, File{Name: dir + "SignedValue.dat", Data: value})
+	return append(Files(files), File{Name: dir + "Signature.xml", Data: xml}, File{
+		Name: dir + "SignedValue.dat",
+		Data: value,
+	})
 }
 
 // With returns a copy of the package with the named file replaced or added.

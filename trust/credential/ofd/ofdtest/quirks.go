@@ -36,18 +36,30 @@ var Quirks = []Quirk{
 		s.Raw = true
 		v.Raw = true
 	})},
-	{"algorithm without its arc", "algorithm-typo", sealedBy(func(_ *Seal, v *Value) { v.Algorithm = stdasn1.ObjectIdentifier{1, 2, 156, 10197, 501} })},
+	{
+		"algorithm without its arc",
+		"algorithm-typo",
+		sealedBy(func(_ *Seal, v *Value) { v.Algorithm = stdasn1.ObjectIdentifier{1, 2, 156, 10197, 501} }),
+	},
 	{"time as text", "time-as-text", sealedBy(func(s *Seal, v *Value) {
 		s.Version = 1
 		v.Form = V1
 		v.TimeText = "2025-01-01T00:00:00.377"
 	})},
-	{"seal older than its maker", "seal: dated before its maker's certificate begins", sealedBy(func(s *Seal, _ *Value) { s.Created = Begin - 3*day })},
-	{"checksum after the data", "zip-checksum", func(t T, a *Authority, f Files) []byte { return f.Sign(t, a.signing(t, nil)).ZipWithChecksums(t) }},
+	{
+		"seal older than its maker",
+		"seal: dated before its maker's certificate begins",
+		sealedBy(func(s *Seal, _ *Value) { s.Created = Begin - 3*day }),
+	},
+	{"checksum after the data", "zip-checksum", func(t T, a *Authority, f Files) []byte {
+		return f.Sign(t, a.signing(t, nil)).ZipWithChecksums(t)
+	}},
 	{"signed again with messages", "signed-again", func(t T, a *Authority, f Files) []byte {
 		return signedTwice(t, f, Signing{Value: Value{Form: Message, Signer: a.Signer, Attributes: true}}).Zip(t)
 	}},
-	{"signed again with seals", "signed-again", func(t T, a *Authority, f Files) []byte { return signedTwice(t, f, a.signing(t, nil)).Zip(t) }},
+	{"signed again with seals", "signed-again", func(t T, a *Authority, f Files) []byte {
+		return signedTwice(t, f, a.signing(t, nil)).Zip(t)
+	}},
 	{"watermarked and signed again", "signed-again", func(t T, a *Authority, f Files) []byte {
 		return Watermarked(t, f, a.signing(t, nil), a.signing(t, nil)).Zip(t)
 	}},
@@ -87,7 +99,9 @@ const annotation = `<ofd:PageAnnot xmlns:ofd="http://www.ofdspec.org/2016"><ofd:
 // withAnnotations adds the annotation list and one annotation.
 func (f Files) withAnnotations() Files {
 	return f.With(annotationFile, []byte(annotation)).With(annotationList,
-		[]byte(`<ofd:Annotations xmlns:ofd="http://www.ofdspec.org/2016"><ofd:Page PageID="1"><ofd:FileLoc>Page_0/Annotation.xml</ofd:FileLoc></ofd:Page></ofd:Annotations>`))
+		[]byte(
+			`<ofd:Annotations xmlns:ofd="http://www.ofdspec.org/2016"><ofd:Page PageID="1"><ofd:FileLoc>Page_0/Annotation.xml</ofd:FileLoc></ofd:Page></ofd:Annotations>`,
+		))
 }
 
 // signedTwice imitates one province's app. The first signature covers the pages, but not OFD.xml or the annotation list. The second

@@ -40,7 +40,19 @@ func (v Value) rsaMessage(t T, content []byte) []byte {
 	check(t, err)
 	c := v.Signer.Certificate
 	algorithm := der.Sequence(der.OID(v.Digest...))
-	signer := der.Sequence(der.Int(1), der.Sequence(c.RawIssuer, c.SerialDER), algorithm, der.Sequence(der.OID(1, 2, 840, 113549, 1, 1, 1)), der.Octets(signature))
-	signedData := der.Sequence(der.Int(1), der.Set(algorithm), der.Sequence(der.OID(1, 2, 840, 113549, 1, 7, 1)), der.Tagged(0, c.Raw), der.Set(signer))
+	signer := der.Sequence(
+		der.Int(1),
+		der.Sequence(c.RawIssuer, c.SerialDER),
+		algorithm,
+		der.Sequence(der.OID(1, 2, 840, 113549, 1, 1, 1)),
+		der.Octets(signature),
+	)
+	signedData := der.Sequence(
+		der.Int(1),
+		der.Set(algorithm),
+		der.Sequence(der.OID(1, 2, 840, 113549, 1, 7, 1)),
+		der.Tagged(0, c.Raw),
+		der.Set(signer),
+	)
 	return der.Sequence(der.OID(1, 2, 840, 113549, 1, 7, 2), der.Tagged(0, signedData))
 }

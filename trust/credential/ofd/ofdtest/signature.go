@@ -64,7 +64,14 @@ func (v Value) Make(t T, data []byte) []byte {
 	}
 	version := map[string]int{V1: 1, V4: 4, V5: 5}[v.Form]
 	signer := slices.Concat(der.Octets(v.Signer.Certificate.Raw), der.OID(v.Algorithm...))
-	toSign := der.Sequence(der.Int(version), v.Seal, v.timeInfo(), v.Bits.encode(v.DataHash), der.IA5(v.Property), der.If(v.Form == V1, signer))
+	toSign := der.Sequence(
+		der.Int(version),
+		v.Seal,
+		v.timeInfo(),
+		v.Bits.encode(v.DataHash),
+		der.IA5(v.Property),
+		der.If(v.Form == V1, signer),
+	)
 	signature := sign(t, v.Signer, toSign, v.Raw, v.ZeroEnd)
 	if v.Stamp != nil {
 		v.TimeStamp = v.Stamp.Make(t, signature)
@@ -91,7 +98,9 @@ func (v Value) message(t T, content []byte) []byte {
 	var attributes [][]byte
 	if v.Attributes {
 		attributes = [][]byte{
-			attribute(contentType, oidData), attribute(signingTime, der.UTCTime(v.Time)), attribute(messageDigest, der.Octets(digest(content))),
+			attribute(contentType, oidData),
+			attribute(signingTime, der.UTCTime(v.Time)),
+			attribute(messageDigest, der.Octets(digest(content))),
 		}
 		if v.Unsorted {
 			slices.Reverse(attributes)
@@ -105,15 +114,27 @@ func (v Value) message(t T, content []byte) []byte {
 	signedData := der.Sequence(der.Int(1), der.Set(algorithm),
 		der.Sequence(oidData, der.If(v.Attached || v.AttachedDigest, der.Tagged(0, der.Octets(content)))),
 		der.If(!v.NoCertificate, der.Tagged(0, v.Signer.Certificate.Raw)),
-		signerInfos(v.Signer, algorithm, attributes, der.OID(1, 2, 156, 10197, 1, 301, 1), sign(t, v.Signer, signed, v.Raw, v.ZeroEnd)))
+		signerInfos(
+			v.Signer,
+			algorithm,
+			attributes,
+			der.OID(1, 2, 156, 10197, 1, 301, 1),
+			sign(t, v.Signer, signed, v.Raw, v.ZeroEnd),
+		))
 	return der.Sequence(der.OID(1, 2, 156, 10197, 6, 1, 4, 2, 2), der.Tagged(0, signedData))
 }
 
 var algorithmSM3 = der.Sequence(der.OID(1, 2, 156, 10197, 1, 401))
 
 func signerInfos(signer Holder, digestAlgorithm []byte, attributes [][]byte, algorithm, signature []byte) []byte {
-	return der.Set(der.Sequence(der.Int(1), der.Sequence(signer.Certificate.RawIssuer, signer.Certificate.SerialDER), digestAlgorithm,
-		der.If(attributes != nil, der.Tagged(0, attributes...)), der.Sequence(algorithm), der.Octets(signature)))
+	return der.Set(der.Sequence(
+		der.Int(1),
+		der.Sequence(signer.Certificate.RawIssuer, signer.Certificate.SerialDER),
+		digestAlgorithm,
+		der.If(attributes != nil, der.Tagged(0, attributes...)),
+		der.Sequence(algorithm),
+		der.Octets(signature),
+	))
 }
 
 // The last arcs of the PKCS #9 attribute types.

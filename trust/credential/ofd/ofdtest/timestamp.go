@@ -27,7 +27,11 @@ func (s Stamp) Make(t T, value []byte) []byte {
 	if s.Of != nil {
 		value = s.Of
 	}
-	genTime := der.Element(asn1.GeneralizedTime, []byte(s.Time.Std().Format("20060102150405")), der.If(!s.Local, []byte("Z")))
+	genTime := der.Element(
+		asn1.GeneralizedTime,
+		[]byte(s.Time.Std().Format("20060102150405")),
+		der.If(!s.Local, []byte("Z")),
+	)
 	imprint := der.Sequence(algorithmSM3, der.Octets(digest(value)))
 	info := der.Sequence(der.Int(1), der.OID(1, 2, 3, 4), imprint, der.Int(7), genTime, s.AfterTime)
 
@@ -44,7 +48,13 @@ func (s Stamp) Make(t T, value []byte) []byte {
 	signedData := der.Sequence(der.Int(3), der.Set(algorithmSM3),
 		der.Sequence(oidTSTInfo, der.Tagged(0, der.Octets(info))),
 		der.Tagged(0, s.By.Certificate.Raw),
-		signerInfos(s.By, algorithmSM3, attributes, der.OID(ofdbuild.SM2WithSM3...), sign(t, s.By, der.Set(attributes...), false, false)))
+		signerInfos(
+			s.By,
+			algorithmSM3,
+			attributes,
+			der.OID(ofdbuild.SM2WithSM3...),
+			sign(t, s.By, der.Set(attributes...), false, false),
+		))
 	token := der.Sequence(der.OID(1, 2, 840, 113549, 1, 7, 2), der.Tagged(0, signedData))
 	if s.Response {
 		return der.Sequence(der.Sequence(der.Int(s.Status)), token)

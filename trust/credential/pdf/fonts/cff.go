@@ -42,19 +42,30 @@ func compactFont(name string, shapes []shape) []byte {
 	for cid := 1; cid < count; cid++ {
 		charset = binary.BigEndian.AppendUint16(charset, uint16(cid))
 	}
-	selection := binary.BigEndian.AppendUint16([]byte{3, 0, 1, 0, 0, 0}, uint16(count)) // format 3: one range, all in dictionary 0
+	// format 3: one range, all in dictionary 0
+	selection := binary.BigEndian.AppendUint16([]byte{3, 0, 1, 0, 0, 0}, uint16(count))
 	glyphs := index(programs...)
 	private := entry(opNominalWidthX, 0)
 	box := bounds(shapes)
 
 	// Every operand has five bytes, so the head's length does not depend on the offsets in it.
 	head := func(at int) []byte {
-		top := slices.Concat(entry(opROS, firstString, firstString+1, 0), entry(opCIDCount, count), entry(opFontBBox, box[:]...),
+		top := slices.Concat(
+			entry(opROS, firstString, firstString+1, 0),
+			entry(opCIDCount, count),
+			entry(opFontBBox, box[:]...),
 			entry(opCharset, at+len(private)),
 			entry(opFDSelect, at+len(private)+len(charset)),
 			entry(opCharStrings, at+len(private)+len(charset)+len(selection)),
-			entry(opFDArray, at+len(private)+len(charset)+len(selection)+len(glyphs)))
-		return slices.Concat([]byte{1, 0, 4, 4}, index([]byte(name)), index(top), index([]byte("Adobe"), []byte("Identity")), index())
+			entry(opFDArray, at+len(private)+len(charset)+len(selection)+len(glyphs)),
+		)
+		return slices.Concat(
+			[]byte{1, 0, 4, 4},
+			index([]byte(name)),
+			index(top),
+			index([]byte("Adobe"), []byte("Identity")),
+			index(),
+		)
 	}
 	at := len(head(0))
 	return slices.Concat(head(at), private, charset, selection, glyphs, index(entry(opPrivate, len(private), at)))

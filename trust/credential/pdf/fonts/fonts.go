@@ -112,7 +112,10 @@ func (s *Set) Has(r rune) bool {
 }
 
 func (s *Set) shape(r rune) (shape, bool) {
-	if unicode.In(r, unicode.Variation_Selector, unicode.Join_Control) || r == '\u200b' || r == '\u2060' || r == '\ufeff' {
+	if unicode.In(r, unicode.Variation_Selector, unicode.Join_Control) ||
+		r == '\u200b' ||
+		r == '\u2060' ||
+		r == '\ufeff' {
 		return shape{}, true // these have no picture of their own
 	}
 	if s != nil {

@@ -31,7 +31,8 @@ func TestWidened(t *testing.T) {
 	dot := u.Glyph('.')
 	wide := u.Widened(dot, .5)
 	if wide.Advance != .5 || wide.Code == dot.Code || u.Widened(dot, .51) != wide || u.Widened(dot, .2) != dot {
-		t.Errorf("Widened(%v, 0.5) = %v, want one further glyph of that advance, and none for a narrower cell", dot, wide)
+		t.Errorf("Widened(%v, 0.5) = %v, want one further glyph of that advance, and none for a narrower cell",
+			dot, wide)
 	}
 }
 

@@ -32,7 +32,14 @@ type Subset struct {
 
 // Subset returns an empty Subset.
 func (s *Set) Subset() *Subset {
-	return &Subset{set: s, codes: map[rune]uint16{}, widened: map[Glyph]uint16{}, unshown: map[rune]bool{}, runes: []rune{0}, shapes: []shape{standIn("")}}
+	return &Subset{
+		set:     s,
+		codes:   map[rune]uint16{},
+		widened: map[Glyph]uint16{},
+		unshown: map[rune]bool{},
+		runes:   []rune{0},
+		shapes:  []shape{standIn("")},
+	}
 }
 
 // Glyph adds r to the subset. If no font has r, its glyph is a box of one em with the code point; copied text still has r itself.
@@ -103,11 +110,24 @@ func (u *Subset) Objects(first int) pdfbuild.Objects {
 		fmt.Fprintf(&widths, "%d ", s.advance)
 	}
 	return pdfbuild.Objects{
-		first: fmt.Sprintf("<</Type/Font/Subtype/Type0/BaseFont/%s/Encoding/Identity-H/DescendantFonts[%d 0 R]/ToUnicode %d 0 R>>", name, first+1, first+4),
-		first + 1: fmt.Sprintf("<</Type/Font/Subtype/CIDFontType0/BaseFont/%s/CIDSystemInfo<</Registry(Adobe)/Ordering(Identity)/Supplement 0>>"+
-			"/FontDescriptor %d 0 R/W[0[%s]]>>", name, first+2, &widths),
-		first + 2: fmt.Sprintf("<</Type/FontDescriptor/FontName/%s/Flags 4/FontBBox%v/ItalicAngle 0/Ascent 880/Descent -120/CapHeight 730/StemV 80"+
-			"/FontFile3 %d 0 R>>", name, bounds(u.shapes), first+3),
+		first: fmt.Sprintf(
+			"<</Type/Font/Subtype/Type0/BaseFont/%s/Encoding/Identity-H/DescendantFonts[%d 0 R]/ToUnicode %d 0 R>>",
+			name, first+1, first+4,
+		),
+		first + 1: fmt.Sprintf(
+			"<</Type/Font/Subtype/CIDFontType0/BaseFont/%s/CIDSystemInfo<</Registry(Adobe)/Ordering(Identity)/Supplement 0>>"+
+				"/FontDescriptor %d 0 R/W[0[%s]]>>",
+			name,
+			first+2,
+			&widths,
+		),
+		first + 2: fmt.Sprintf(
+			"<</Type/FontDescriptor/FontName/%s/Flags 4/FontBBox%v/ItalicAngle 0/Ascent 880/Descent -120/CapHeight 730/StemV 80"+
+				"/FontFile3 %d 0 R>>",
+			name,
+			bounds(u.shapes),
+			first+3,
+		),
 		first + 3: pdfbuild.Deflated("/Subtype/CIDFontType0C", compactFont(name, u.shapes)),
 		first + 4: pdfbuild.Deflated("", u.toUnicode()),
 	}
@@ -144,7 +164,12 @@ func (u *Subset) toUnicode() []byte {
 func bounds(shapes []shape) (box [4]int) {
 	for _, s := range shapes {
 		r := s.outline.Bounds()
-		box = [4]int{min(box[0], int(r.Min.X)), min(box[1], -int(r.Max.Y)), max(box[2], int(r.Max.X)), max(box[3], -int(r.Min.Y))}
+		box = [4]int{
+			min(box[0], int(r.Min.X)),
+			min(box[1], -int(r.Max.Y)),
+			max(box[2], int(r.Max.X)),
+			max(box[3], -int(r.Min.Y)),
+		}
 	}
 	return box
 }

@@ -34,7 +34,10 @@ func pageOf(u *fonts.Subset, text []rune) []byte {
 	objects := u.Objects(5)
 	objects[1] = "<</Type/Catalog/Pages 2 0 R>>"
 	objects[2] = "<</Type/Pages/Count 1/Kids[3 0 R]>>"
-	objects[3] = fmt.Sprintf("<</Type/Page/Parent 2 0 R/MediaBox[0 0 %d %d]/Contents 4 0 R/Resources<</Font<</F 5 0 R>>>>>>", len(text)*size, 2*size)
+	objects[3] = fmt.Sprintf(
+		"<</Type/Page/Parent 2 0 R/MediaBox[0 0 %d %d]/Contents 4 0 R/Resources<</Font<</F 5 0 R>>>>>>",
+		len(text)*size, 2*size,
+	)
 	objects[4] = pdfbuild.Stream("", content.String())
 	return pdfbuild.File{}.Update(objects).Data
 }
@@ -112,7 +115,10 @@ func TestViewers(t *testing.T) {
 		if got != string(text) {
 			t.Errorf("%s: pdftotext = %+q, want %+q", row.name, got, string(text))
 		}
-		for _, viewer := range [][]string{{"pdftoppm", "-r", "72", "-png", file}, {"mutool", "draw", "-q", "-r", "72", "-F", "png", "-o", "-", file}} {
+		for _, viewer := range [][]string{
+			{"pdftoppm", "-r", "72", "-png", file},
+			{"mutool", "draw", "-q", "-r", "72", "-F", "png", "-o", "-", file},
+		} {
 			got, err := png.Decode(bytes.NewReader(run(t, viewer[0], viewer[1:]...)))
 			if err != nil {
 				t.Fatal(err)
@@ -121,7 +127,8 @@ func TestViewers(t *testing.T) {
 			for i, r := range text {
 				ink, wrong := compare(got, want, i)
 				if ink < size || (r != absent && wrong > ink/10) {
-					t.Errorf("%s, %s: %U has %d black pixels, and %d differ from the font's", row.name, viewer[0], r, ink, wrong)
+					t.Errorf("%s, %s: %U has %d black pixels, and %d differ from the font's",
+						row.name, viewer[0], r, ink, wrong)
 				}
 			}
 		}

@@ -47,7 +47,8 @@ func deflate(data string) string {
 // streamed returns a file in which object 2, at offset 9, is container. A cross-reference stream with the given entries and data follows.
 func streamed(container, entries, rows string) string {
 	head := "%PDF-1.5\n2 0 obj" + container + "\nendobj\n"
-	return fmt.Sprintf("%s3 0 obj%s\nendobj\nstartxref\n%d\n%%%%EOF", head, pdfbuild.Stream("/Type/XRef"+entries, rows), len(head))
+	return fmt.Sprintf("%s3 0 obj%s\nendobj\nstartxref\n%d\n%%%%EOF",
+		head, pdfbuild.Stream("/Type/XRef"+entries, rows), len(head))
 }
 
 // packed returns a file that lists object 1 as part of container.
@@ -57,15 +58,22 @@ func packed(container string) string {
 
 func TestValues(t *testing.T) {
 	for text, want := range map[string]objects.Object{
-		"null":                      nil,
-		"true":                      true,
-		"false":                     false,
-		"+17":                       int64(17),
-		"-.5":                       objects.Real("-.5"),
-		"99999999999999999999":      objects.Real("99999999999999999999"),
-		"/Byte#52ange":              objects.Name("ByteRange"),
-		"/A#2":                      objects.Name("A#2"),
-		"[1 2 3 0 R%c\r4/N[]]":      objects.Array{int64(1), int64(2), objects.Ref{Number: 3}, int64(4), objects.Name("N"), objects.Array{}},
+		"null":                 nil,
+		"true":                 true,
+		"false":                false,
+		"+17":                  int64(17),
+		"-.5":                  objects.Real("-.5"),
+		"99999999999999999999": objects.Real("99999999999999999999"),
+		"/Byte#52ange":         objects.Name("ByteRange"),
+		"/A#2":                 objects.Name("A#2"),
+		"[1 2 3 0 R%c\r4/N[]]": objects.Array{
+			int64(1),
+			int64(2),
+			objects.Ref{Number: 3},
+			int64(4),
+			objects.Name("N"),
+			objects.Array{},
+		},
 		"7 0 R":                     nil, // unlisted
 		"1 1 R":                     nil, // another generation
 		"% a comment with [\n12 %]": int64(12),
@@ -85,11 +93,15 @@ func TestStringsKnowTheirPlace(t *testing.T) {
 		"(\\0533\\53\\n\\q)": "+3+\nq",
 		"(a\\\r\nb\r\nc\rd)": "ab\nc\nd",
 	} {
-		for _, before := range []string{"", "\xef\xbb\xbf"} { // offsets count from the header, places from the first byte
+		// offsets count from the header, places from the first byte
+		for _, before := range []string{"", "\xef\xbb\xbf"} {
 			file := before + with(text)
 			o, err := read(file, 1, nil)
 			got, _ := o.(objects.String)
-			if err != nil || string(got.Value) != want || file[got.Start:got.End] != text || got.Hex != (text[0] == '<') {
+			if err != nil ||
+				string(got.Value) != want ||
+				file[got.Start:got.End] != text ||
+				got.Hex != (text[0] == '<') {
 				t.Errorf("%q = %+v, %v, want %q and its place", text, o, err, want)
 			}
 		}
@@ -101,7 +113,11 @@ func TestStringsKnowTheirPlace(t *testing.T) {
 }
 
 func TestRepeatedKeys(t *testing.T) {
-	for text, want := range map[string]bool{"<</A 2/B<</A 1>>>>": false, "<</A 1/#41 2>>": true, "<</A null/A 2>>": true} {
+	for text, want := range map[string]bool{
+		"<</A 2/B<</A 1>>>>": false,
+		"<</A 1/#41 2>>":     true,
+		"<</A null/A 2>>":    true,
+	} {
 		o, err := read(with(text), 1, nil)
 		if d, _ := o.(objects.Dict); err != nil || d.HasRepeatedKey() != want || d.Get("A") != int64(2) {
 			t.Errorf("%s = %+v, %v, want /A 2 and repeated: %t", text, o, err, want)
@@ -125,10 +141,12 @@ func TestTheNewestRevisionWins(t *testing.T) {
 					t.Errorf("layouts %d, %d: object %d = %q, %v, want %q", older, newer, number, got, err, want)
 				}
 			}
-			ends := []int{len(first.Data) - 1, len(first.Data), len(second.Data) - 1, len(second.Data)} // without and with the line end
+			// without and with the line end
+			ends := []int{len(first.Data) - 1, len(first.Data), len(second.Data) - 1, len(second.Data)}
 			for end := -1; end <= len(data)+1; end++ {
 				if got := f.EndsRevision(end); got != slices.Contains(ends, end) {
-					t.Errorf("layouts %d, %d: EndsRevision(%d) = %t, want true only for %v", older, newer, end, got, ends)
+					t.Errorf("layouts %d, %d: EndsRevision(%d) = %t, want true only for %v",
+						older, newer, end, got, ends)
 				}
 			}
 			if !bytes.Equal(objects.Earlier(data), first.Data) || objects.Earlier(first.Data) != nil {
@@ -140,7 +158,8 @@ func TestTheNewestRevisionWins(t *testing.T) {
 
 func TestAnUpdateFreesAnObject(t *testing.T) {
 	file := with("/Old")
-	file += fmt.Sprintf("xref 1 1 0 1 f trailer<</Prev %d>>startxref %d %%%%EOF", strings.Index(file, "xref"), len(file))
+	file += fmt.Sprintf("xref 1 1 0 1 f trailer<</Prev %d>>startxref %d %%%%EOF",
+		strings.Index(file, "xref"), len(file))
 	if got, err := read(file, 1, nil); got != nil || err != nil {
 		t.Errorf("the freed object = %v, %v, want nil", got, err)
 	}
@@ -167,7 +186,8 @@ func TestPredictors(t *testing.T) {
 		"average": {13, "\x001 0 \x03\x17\x1a\x2a\x22"},
 		"Paeth":   {15, "\x001 0 \x04\xfe\x21\x21\x01"},
 	} {
-		entries := fmt.Sprintf("/N 1/First 4/Filter[/FlateDecode]/DecodeParms[<</Predictor %d/Columns 4>>]", c.predictor)
+		entries := fmt.Sprintf("/N 1/First 4/Filter[/FlateDecode]/DecodeParms[<</Predictor %d/Columns 4>>]",
+			c.predictor)
 		if got, err := read(packed(pdfbuild.Stream(entries, deflate(c.rows))), 1, nil); got != objects.Name("Abc") {
 			t.Errorf("%s: %v, %v, want /Abc", name, got, err)
 		}
@@ -184,7 +204,10 @@ func TestDamageElsewhereIsTolerated(t *testing.T) {
 }
 
 func TestEncrypted(t *testing.T) {
-	for _, file := range []string{strings.Replace(with("1"), "/Root", "/Encrypt 9 0 R/Root", 1), streamed("0", "/W[1 1 1]/Size 0/Encrypt<<>>", "")} {
+	for _, file := range []string{
+		strings.Replace(with("1"), "/Root", "/Encrypt 9 0 R/Root", 1),
+		streamed("0", "/W[1 1 1]/Size 0/Encrypt<<>>", ""),
+	} {
 		if f, err := objects.Open([]byte(file), nil); err != nil || !f.Encrypted() {
 			t.Errorf("Open(%q) = %v, want an encrypted file", file, err)
 		}
@@ -232,8 +255,14 @@ func rejections() map[string]rejection {
 		"other filter":           {packed(pdfbuild.Stream("/N 1/First 4/Filter/LZWDecode", "1 0 5")), "filter other"},
 		"damaged stream":         {flated("", deflate("1 0 5")[:5]), "is damaged"},
 		"no columns":             {flated("/DecodeParms<</Predictor 2/Columns 0>>", deflate("1 0 5")), "predictor"},
-		"half a row":             {flated("/DecodeParms<</Predictor 12/Columns 9>>", deflate("\x001 0 5")), "predictor"},
-		"unknown PNG filter":     {flated("/DecodeParms<</Predictor 12/Columns 5>>", deflate("\x051 0 5")), "predictor"},
+		"half a row": {
+			flated("/DecodeParms<</Predictor 12/Columns 9>>", deflate("\x001 0 5")),
+			"predictor",
+		},
+		"unknown PNG filter": {
+			flated("/DecodeParms<</Predictor 12/Columns 5>>", deflate("\x051 0 5")),
+			"predictor",
+		},
 	}
 }
 
@@ -244,7 +273,10 @@ func TestRejects(t *testing.T) {
 		updated = updated.Update(pdfbuild.Objects{1: "1"})
 	}
 	all["many updates"] = rejection{string(updated.Data), "sections"}
-	all["bomb"] = rejection{packed(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode", deflate(strings.Repeat(" ", objects.MaxDecoded+1)))), "bytes in"}
+	all["bomb"] = rejection{
+		packed(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode", deflate(strings.Repeat(" ", objects.MaxDecoded+1)))),
+		"bytes in",
+	}
 	for name, c := range all {
 		_, err := read(c.file, 1, nil)
 		if _, refused := trust.AsRefusal(err); !refused || !strings.Contains(err.Error(), c.want) {
@@ -262,7 +294,10 @@ func TestWorkIsCharged(t *testing.T) {
 		"values":          with("[" + strings.Repeat("/", size/50) + "]"),
 		"appended bytes":  with("1") + strings.Repeat(" ", size),
 		"entries":         streamed("0", "/W[0 0 0]/Size 100000", ""),
-		"inflating":       packed(pdfbuild.Stream("/N 1/First 4/Filter/FlateDecode", deflate("1 0 /A"+strings.Repeat(" ", size)))),
+		"inflating": packed(pdfbuild.Stream(
+			"/N 1/First 4/Filter/FlateDecode",
+			deflate("1 0 /A"+strings.Repeat(" ", size)),
+		)),
 	} {
 		if _, err := read(file, 1, budget.New(size*budget.Byte, nil)); !errors.Is(err, budget.ErrSpent) {
 			t.Errorf("%s: %v, want ErrSpent", name, err)
@@ -304,7 +339,10 @@ func checkError(t *testing.T, err error) {
 
 func FuzzOpen(f *testing.F) {
 	for _, layout := range layouts {
-		file, err := pdfbuild.New(pdfbuild.Page{Layout: layout}).Seal(pdfbuild.Signature{Room: 4, Sign: func([]byte) ([]byte, error) { return nil, nil }})
+		file, err := pdfbuild.New(pdfbuild.Page{Layout: layout}).Seal(pdfbuild.Signature{
+			Room: 4,
+			Sign: func([]byte) ([]byte, error) { return nil, nil },
+		})
 		if err != nil {
 			f.Fatal(err)
 		}

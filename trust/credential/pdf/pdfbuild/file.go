@@ -151,7 +151,10 @@ func xrefStream(places map[int]place, entries string) string {
 		index = fmt.Appendf(index, " %d %d", run[0], len(run))
 		for _, number := range run {
 			p := places[number]
-			row := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32([]byte{byte(p.kind)}, uint32(p.at)), uint16(p.index))
+			row := binary.BigEndian.AppendUint16(
+				binary.BigEndian.AppendUint32([]byte{byte(p.kind)}, uint32(p.at)),
+				uint16(p.index),
+			)
 			rows = append(rows, up)
 			for i, c := range row {
 				rows = append(rows, c-above[i])
@@ -159,7 +162,11 @@ func xrefStream(places map[int]place, entries string) string {
 			}
 		}
 	}
-	return Stream(fmt.Sprintf("/Type/XRef%s/W[1 4 2]/Index[%s]/Filter/FlateDecode/DecodeParms<</Predictor 12/Columns 7>>", entries, index), deflate(rows))
+	return Stream(
+		fmt.Sprintf("/Type/XRef%s/W[1 4 2]/Index[%s]/Filter/FlateDecode/DecodeParms<</Predictor 12/Columns 7>>",
+			entries, index),
+		deflate(rows),
+	)
 }
 
 func objectStream(objects Objects, numbers []int) string {
@@ -168,7 +175,10 @@ func objectStream(objects Objects, numbers []int) string {
 		head = fmt.Appendf(head, "%d %d ", number, len(body))
 		body = fmt.Appendln(body, objects[number])
 	}
-	return Stream(fmt.Sprintf("/Type/ObjStm/N %d/First %d/Filter/FlateDecode", len(numbers), len(head)), deflate(append(head, body...)))
+	return Stream(
+		fmt.Sprintf("/Type/ObjStm/N %d/First %d/Filter/FlateDecode", len(numbers), len(head)),
+		deflate(append(head, body...)),
+	)
 }
 
 func deflate(data []byte) string {

@@ -21,7 +21,10 @@ const (
 // HanFont is a font for Chinese text that viewers supply (ISO 32000-1, 9.7.5.2). Its strings are in UTF-16. Its glyphs are described
 // by object n, which must be HanGlyphs, and object n+1, which must be HanDescriptor.
 func HanFont(n int) string {
-	return fmt.Sprintf("<</Type/Font/Subtype/Type0/BaseFont/STSong-Light/Encoding/UniGB-UTF16-H/DescendantFonts[%d 0 R]>>", n)
+	return fmt.Sprintf(
+		"<</Type/Font/Subtype/Type0/BaseFont/STSong-Light/Encoding/UniGB-UTF16-H/DescendantFonts[%d 0 R]>>",
+		n,
+	)
 }
 
 // HanGlyphs is object n of HanFont.
@@ -46,12 +49,15 @@ func New(p Page) File {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise) // cannot fail
 	const glyphs = AppearanceObject + 1
 	return File{Layout: p.Layout}.Update(Objects{
-		CatalogObject:    catalog(""),
-		PagesObject:      fmt.Sprintf("<</Type/Pages/Count 1/Kids[%d 0 R]>>", PageObject),
-		PageObject:       page(""),
-		ContentObject:    Content(p.Lines...),
-		FontObject:       HanFont(glyphs),
-		PictureObject:    Stream(fmt.Sprintf("/Subtype/Image/Width %d/Height 1/ColorSpace/DeviceGray/BitsPerComponent 8", len(noise)), string(noise)),
+		CatalogObject: catalog(""),
+		PagesObject:   fmt.Sprintf("<</Type/Pages/Count 1/Kids[%d 0 R]>>", PageObject),
+		PageObject:    page(""),
+		ContentObject: Content(p.Lines...),
+		FontObject:    HanFont(glyphs),
+		PictureObject: Stream(
+			fmt.Sprintf("/Subtype/Image/Width %d/Height 1/ColorSpace/DeviceGray/BitsPerComponent 8", len(noise)),
+			string(noise),
+		),
 		AppearanceObject: Stream("/Subtype/Form/BBox[0 0 80 80]", "1 0 0 RG 3 w 4 4 72 72 re S"),
 		glyphs:           HanGlyphs(glyphs),
 		glyphs + 1:       HanDescriptor,
@@ -81,6 +87,12 @@ func catalog(entries string) string {
 }
 
 func page(entries string) string {
-	return fmt.Sprintf("<</Type/Page/Parent %d 0 R/MediaBox[0 0 595 842]/Contents %d 0 R/Resources<</Font<</F %d 0 R>>/XObject<</P %d 0 R>>>>%s>>",
-		PagesObject, ContentObject, FontObject, PictureObject, entries)
+	return fmt.Sprintf(
+		"<</Type/Page/Parent %d 0 R/MediaBox[0 0 595 842]/Contents %d 0 R/Resources<</Font<</F %d 0 R>>/XObject<</P %d 0 R>>>>%s>>",
+		PagesObject,
+		ContentObject,
+		FontObject,
+		PictureObject,
+		entries,
+	)
 }

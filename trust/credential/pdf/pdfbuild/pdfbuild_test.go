@@ -31,7 +31,12 @@ func TestEachSealFramesItsRevision(t *testing.T) {
 		var ends []int
 		for _, annotation := range []bool{true, false} {
 			var err error
-			file, err = file.Seal(pdfbuild.Signature{Annotation: annotation, Time: 1_700_000_000, Room: 32, Sign: digest})
+			file, err = file.Seal(pdfbuild.Signature{
+				Annotation: annotation,
+				Time:       1_700_000_000,
+				Room:       32,
+				Sign:       digest,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -42,10 +47,15 @@ func TestEachSealFramesItsRevision(t *testing.T) {
 			t.Fatalf("layout %d: %v", layout, err)
 		}
 		form := get[objects.Dict](t, f, get[objects.Dict](t, f, f.Trailer().Get("Root")).Get("AcroForm"))
-		annotations := get[objects.Array](t, f, get[objects.Dict](t, f, objects.Ref{Number: pdfbuild.PageObject}).Get("Annots"))
+		annotations := get[objects.Array](
+			t,
+			f,
+			get[objects.Dict](t, f, objects.Ref{Number: pdfbuild.PageObject}).Get("Annots"),
+		)
 		fields := get[objects.Array](t, f, form.Get("Fields"))
 		if len(annotations) != 2 || !slices.Equal(fields, annotations[1:]) {
-			t.Fatalf("layout %d: fields %v, annotations %v, want two annotations of which the second is a field", layout, fields, annotations)
+			t.Fatalf("layout %d: fields %v, annotations %v, want two annotations of which the second is a field",
+				layout, fields, annotations)
 		}
 		for i, annotation := range annotations {
 			d := get[objects.Dict](t, f, get[objects.Dict](t, f, annotation).Get("V"))

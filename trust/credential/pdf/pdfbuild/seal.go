@@ -24,8 +24,10 @@ type Signature struct {
 	Time              trust.Time // /M; omitted if zero
 	Entries           string     // further entries of the dictionary, before /ByteRange
 
-	With  Objects                   // further objects of the same revision, which may replace those of Seal
-	Range func(right [4]int) [4]int // returns the /ByteRange to write and sign in place of the right one; it must lie in the file
+	// further objects of the same revision, which may replace those of Seal
+	With Objects
+	// returns the /ByteRange to write and sign in place of the right one; it must lie in the file
+	Range func(right [4]int) [4]int
 }
 
 // Seal returns the file, which must come from New, with one more revision that holds the signature. The dictionary is object
@@ -41,8 +43,10 @@ func (f File) Seal(s Signature) (File, error) {
 		f.fields += fmt.Sprintf(" %d 0 R", holder)
 		objects[CatalogObject] = catalog("/AcroForm<</SigFlags 3/Fields[" + f.fields + "]>>")
 	}
-	objects[holder] = fmt.Sprintf("<</Type/Annot/Subtype/%s/FT/Sig/T(Seal%d)/V %[2]d 0 R/P %d 0 R/F 132/Rect[400 500 480 580]/AP<</N %d 0 R>>>>",
-		subtype, value, PageObject, AppearanceObject)
+	objects[holder] = fmt.Sprintf(
+		"<</Type/Annot/Subtype/%s/FT/Sig/T(Seal%d)/V %[2]d 0 R/P %d 0 R/F 132/Rect[400 500 480 580]/AP<</N %d 0 R>>>>",
+		subtype, value, PageObject, AppearanceObject,
+	)
 	return f.Sign(objects, value, s)
 }
 
@@ -51,12 +55,19 @@ func (f File) Seal(s Signature) (File, error) {
 func (f File) Sign(objects Objects, value int, s Signature) (File, error) {
 	objects = maps.Clone(objects)
 	if s.Time != 0 {
-		s.Entries += time.Unix(int64(s.Time), 0).In(time.FixedZone("", 8*60*60)).Format("/M(D:20060102150405") + "+08'00')"
+		s.Entries += time.Unix(int64(s.Time), 0).In(time.FixedZone("", 8*60*60)).Format("/M(D:20060102150405") +
+			"+08'00')"
 	}
 	room := cmp.Or(s.Room, 8192)
 	blank := "/ByteRange" + strings.Repeat(" ", 48) + "/Contents"
-	objects[value] = fmt.Sprintf("<</Type/Sig/Filter/%s/SubFilter/%s%s%s<%s>>>",
-		cmp.Or(s.Filter, "Adobe.PPKLite"), cmp.Or(s.SubFilter, "adbe.pkcs7.detached"), s.Entries, blank, strings.Repeat("00", room))
+	objects[value] = fmt.Sprintf(
+		"<</Type/Sig/Filter/%s/SubFilter/%s%s%s<%s>>>",
+		cmp.Or(s.Filter, "Adobe.PPKLite"),
+		cmp.Or(s.SubFilter, "adbe.pkcs7.detached"),
+		s.Entries,
+		blank,
+		strings.Repeat("00", room),
+	)
 	maps.Copy(objects, s.With)
 
 	f = f.Update(objects)

@@ -41,7 +41,12 @@ type Document struct {
 
 // New returns a document without pages. set may be nil.
 func New(set *fonts.Set) *Document {
-	return &Document{font: set.Subset(), objects: pdfbuild.Objects{}, next: fontObject + fonts.ObjectCount, images: map[*draw.Image]int{}}
+	return &Document{
+		font:    set.Subset(),
+		objects: pdfbuild.Objects{},
+		next:    fontObject + fonts.ObjectCount,
+		images:  map[*draw.Image]int{},
+	}
 }
 
 // A Page takes lengths in millimetres from its top left corner, with y downwards.
@@ -91,8 +96,18 @@ func (d *Document) Objects(catalog, lastPage string) pdfbuild.Objects {
 			entries = lastPage
 		}
 		content := d.add(pdfbuild.Deflated("", p.content.Bytes()))
-		fmt.Fprintf(&kids, "%d 0 R ", d.add(fmt.Sprintf("<</Type/Page/Parent %d 0 R/Resources %d 0 R/MediaBox[0 0 %s]/Contents %d 0 R%s>>",
-			pagesObject, resourcesObject, appendNumbers(nil, p.width*pointsPerMM, p.height*pointsPerMM), content, entries)))
+		fmt.Fprintf(
+			&kids,
+			"%d 0 R ",
+			d.add(fmt.Sprintf(
+				"<</Type/Page/Parent %d 0 R/Resources %d 0 R/MediaBox[0 0 %s]/Contents %d 0 R%s>>",
+				pagesObject,
+				resourcesObject,
+				appendNumbers(nil, p.width*pointsPerMM, p.height*pointsPerMM),
+				content,
+				entries,
+			)),
+		)
 	}
 	for _, number := range slices.Sorted(maps.Values(d.images)) {
 		if number != 0 {
@@ -104,7 +119,8 @@ func (d *Document) Objects(catalog, lastPage string) pdfbuild.Objects {
 	}
 	d.objects[catalogObject] = fmt.Sprintf("<</Type/Catalog/Pages %d 0 R%s>>", pagesObject, catalog)
 	d.objects[pagesObject] = fmt.Sprintf("<</Type/Pages/Count %d/Kids[%s]>>", len(d.pages), &kids)
-	d.objects[resourcesObject] = fmt.Sprintf("<</Font<</F %d 0 R>>/XObject<<%s>>/ExtGState<<%s>>>>", fontObject, &images, &states)
+	d.objects[resourcesObject] = fmt.Sprintf("<</Font<</F %d 0 R>>/XObject<<%s>>/ExtGState<<%s>>>>",
+		fontObject, &images, &states)
 	maps.Copy(d.objects, d.font.Objects(fontObject))
 	return d.objects
 }

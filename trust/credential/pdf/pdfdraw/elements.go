@@ -120,7 +120,8 @@ func (p *Page) text(t *draw.Text) {
 		p.shape(outlines, paint)
 	}
 	mode := modeOf(t.Paint)
-	if t.Bold && mode == filled && t.Paint.Fill.A == 1 && len(t.Glyphs) > 0 { // a translucent stroke would show as an edge
+	// a translucent stroke would show as an edge
+	if t.Bold && mode == filled && t.Paint.Fill.A == 1 && len(t.Glyphs) > 0 {
 		em := t.Glyphs[0].Matrix
 		p.paint(draw.Paint{Fill: t.Paint.Fill, Stroke: t.Paint.Fill, Width: 0.03 * math.Hypot(em[2], em[3]), Join: 1})
 		mode = filledAndStroked

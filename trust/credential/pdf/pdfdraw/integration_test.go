@@ -38,8 +38,13 @@ func TestMuPDFShowsTheElements(t *testing.T) {
 	d.AddPage(100, 40).Draw([]draw.Element{
 		&draw.Group{Clip: square(0, 0, 10), Elements: []draw.Element{fill(square(0, 0, 20), red)}},
 		fill(append(square(20, 0, 20), square(26, 6, 8)...), red),
-		fill(square(40, 0, 20), yellow), &draw.Group{Multiply: true, Elements: []draw.Element{fill(square(40, 0, 20), cyan)}},
-		&draw.Picture{Matrix: draw.Matrix{20, 0, 0, 20, 60, 0}, Image: &draw.Image{Type: "png", Data: encoded.Bytes(), Width: 1, Height: 8}, Alpha: 1},
+		fill(square(40, 0, 20), yellow),
+		&draw.Group{Multiply: true, Elements: []draw.Element{fill(square(40, 0, 20), cyan)}},
+		&draw.Picture{
+			Matrix: draw.Matrix{20, 0, 0, 20, 60, 0},
+			Image:  &draw.Image{Type: "png", Data: encoded.Bytes(), Width: 1, Height: 8},
+			Alpha:  1,
+		},
 		&draw.Text{
 			Matrix: draw.Matrix{1, 0, 0, 1, 80, 0},
 			Paint:  draw.Paint{Fill: cyan},

@@ -9,8 +9,11 @@ import (
 
 func square(x, y, side float64) draw.Path {
 	return draw.Path{
-		{Op: draw.Move, Points: []float64{x, y}}, {Op: draw.Line, Points: []float64{x + side, y}},
-		{Op: draw.Line, Points: []float64{x + side, y + side}}, {Op: draw.Line, Points: []float64{x, y + side}}, {Op: draw.Close},
+		{Op: draw.Move, Points: []float64{x, y}},
+		{Op: draw.Line, Points: []float64{x + side, y}},
+		{Op: draw.Line, Points: []float64{x + side, y + side}},
+		{Op: draw.Line, Points: []float64{x, y + side}},
+		{Op: draw.Close},
 	}
 }
 

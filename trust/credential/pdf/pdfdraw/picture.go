@@ -28,7 +28,8 @@ func (p *Page) picture(m *draw.Picture, b *budget.Budget) bool {
 	if m.Alpha < 1 {
 		p.state("/ca %.2f", m.Alpha)
 	}
-	placed := draw.Matrix{1, 0, 0, -1, 0, 1}.Then(m.Matrix) // PDF has an image's first row at the top of a square whose y points up
+	// PDF has an image's first row at the top of a square whose y points up
+	placed := draw.Matrix{1, 0, 0, -1, 0, 1}.Then(m.Matrix)
 	p.op("cm", placed[:]...)
 	fmt.Fprintf(&p.content, "/P%d Do\n", number)
 	return true
@@ -39,7 +40,8 @@ var jpegSpaces = map[color.Model]string{color.YCbCrModel: "DeviceRGB", color.Gra
 
 // addImage returns the number of the image's object, or 0.
 func (d *Document) addImage(m *draw.Image, b *budget.Budget) int {
-	head := fmt.Sprintf("/Type/XObject/Subtype/Image/Width %d/Height %d/BitsPerComponent 8/ColorSpace/", m.Width, m.Height)
+	head := fmt.Sprintf("/Type/XObject/Subtype/Image/Width %d/Height %d/BitsPerComponent 8/ColorSpace/",
+		m.Width, m.Height)
 	if c, err := jpeg.DecodeConfig(bytes.NewReader(m.Data)); err == nil && jpegSpaces[c.ColorModel] != "" {
 		return d.add(pdfbuild.Stream(head+jpegSpaces[c.ColorModel]+"/Filter/DCTDecode", string(m.Data)))
 	}

@@ -54,7 +54,12 @@ func mod(n, m *big.Int) *big.Int { return n.Mod(n, m) }
 func edges(m *big.Int) []*big.Int {
 	var all []*big.Int
 	for d := range int64(4) {
-		all = append(all, big.NewInt(d), new(big.Int).Sub(m, big.NewInt(d+1)), new(big.Int).Add(new(big.Int).Rsh(m, 1), big.NewInt(d-1)))
+		all = append(
+			all,
+			big.NewInt(d),
+			new(big.Int).Sub(m, big.NewInt(d+1)),
+			new(big.Int).Add(new(big.Int).Rsh(m, 1), big.NewInt(d-1)),
+		)
 	}
 	limbs := []uint64{0, 1, 1<<32 - 1, 1 << 32, 1<<63 - 1, 1 << 63, 1<<64 - 1<<32, 1<<64 - 1}
 	for i := range len(limbs) * len(limbs) {
@@ -93,16 +98,19 @@ func below(m *big.Int) *big.Int {
 
 func TestConstants(t *testing.T) {
 	for name, c := range map[string]struct{ got, want *big.Int }{
-		"p":                {integerOf([4]uint64{p0, p1, p2, p3}), bigP},
-		"one":              {integerOf(one), mod(new(big.Int).Set(montgomery), bigP)},
-		"rr":               {integerOf(rr), mod(new(big.Int).Mul(montgomery, montgomery), bigP)},
-		"b":                {valueOf(&curveB), bigB},
-		"x of G":           {valueOf(&generator.x), bigG[0]},
-		"y of G":           {valueOf(&generator.y), bigG[1]},
-		"n":                {integerOf(order), bigN},
-		"(n-1)/2":          {integerOf(halfOrder), new(big.Int).Rsh(bigN, 1)},
-		"p-n":              {integerOf(primeLessOrder), new(big.Int).Sub(bigP, bigN)},
-		"-1/p modulo 2^64": {new(big.Int).Mod(new(big.Int).Neg(integerOf([4]uint64{p0})), new(big.Int).Lsh(big.NewInt(1), 64)), big.NewInt(1)},
+		"p":       {integerOf([4]uint64{p0, p1, p2, p3}), bigP},
+		"one":     {integerOf(one), mod(new(big.Int).Set(montgomery), bigP)},
+		"rr":      {integerOf(rr), mod(new(big.Int).Mul(montgomery, montgomery), bigP)},
+		"b":       {valueOf(&curveB), bigB},
+		"x of G":  {valueOf(&generator.x), bigG[0]},
+		"y of G":  {valueOf(&generator.y), bigG[1]},
+		"n":       {integerOf(order), bigN},
+		"(n-1)/2": {integerOf(halfOrder), new(big.Int).Rsh(bigN, 1)},
+		"p-n":     {integerOf(primeLessOrder), new(big.Int).Sub(bigP, bigN)},
+		"-1/p modulo 2^64": {
+			new(big.Int).Mod(new(big.Int).Neg(integerOf([4]uint64{p0})), new(big.Int).Lsh(big.NewInt(1), 64)),
+			big.NewInt(1),
+		},
 	} {
 		if c.got.Cmp(c.want) != 0 {
 			t.Errorf("%s = %x, want %x", name, c.got, c.want)

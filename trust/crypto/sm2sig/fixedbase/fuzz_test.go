@@ -7,7 +7,17 @@ import (
 
 // fuzzKeys are private keys whose points coincide with entries of the table of G or lie next to them, and usual ones.
 var fuzzKeys = []string{
-	"1", "2", "3", "7f", "80", "81", "800", "1000", "1001", "10000000000000000", "8000000000000000000000000000000000000000",
+	"1",
+	"2",
+	"3",
+	"7f",
+	"80",
+	"81",
+	"800",
+	"1000",
+	"1001",
+	"10000000000000000",
+	"8000000000000000000000000000000000000000",
 	"fffffffeffffffffffffffffffffffff7203df6b21c6052b53bbf40939d54122", // −1
 	"fffffffeffffffffffffffffffffffff7203df6b21c6052b53bbf40939d54121", // −2
 	"7fffffff7fffffffffffffffffffffffb901efb590e30295a9ddfa049ceaa092", // 1/2

@@ -27,7 +27,8 @@ func checkTable(t *testing.T, table *Table, p bigPoint) {
 		for j := range table.row {
 			want = bigSum(want, base)
 			if got := table.points[first+j].big(); !same(got, want) {
-				t.Fatalf("entry %d of the row at %d, windows of %d bits = %x, want %x", j+1, first, table.window, *got, *want)
+				t.Fatalf("entry %d of the row at %d, windows of %d bits = %x, want %x",
+					j+1, first, table.window, *got, *want)
 			}
 		}
 		for range table.window {
@@ -71,7 +72,12 @@ func TestXAboveOrder(t *testing.T) {
 	var n outcomeCounts
 	s := number(sampleS)
 	u := number(sampleR)
-	for _, base := range []*big.Int{big.NewInt(0), bigN, new(big.Int).Sub(new(big.Int).Sub(bigP, bigN), big.NewInt(30)), new(big.Int).Sub(bigP, big.NewInt(60))} {
+	for _, base := range []*big.Int{
+		big.NewInt(0),
+		bigN,
+		new(big.Int).Sub(new(big.Int).Sub(bigP, bigN), big.NewInt(30)),
+		new(big.Int).Sub(bigP, big.NewInt(60)),
+	} {
 		found := 0
 		for d := int64(0); d < 60; d++ {
 			x := new(big.Int).Add(base, big.NewInt(d))

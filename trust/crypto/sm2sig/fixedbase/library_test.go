@@ -111,7 +111,8 @@ func (n *outcomeCounts) agree(t testing.TB, k *known, e [32]byte, der []byte, ne
 		case got == Undecided:
 			n.undecided++
 		case (got == Valid) != want:
-			t.Fatalf("Verify(e = %x, %x) under %x, windows of %d bits = %d, the library says %v", e, der, k.point, table.window, got, want)
+			t.Fatalf("Verify(e = %x, %x) under %x, windows of %d bits = %d, the library says %v",
+				e, der, k.point, table.window, got, want)
 		}
 		checks = append(checks, Check{table, e, sig}, neighbour)
 	}
@@ -121,7 +122,8 @@ func (n *outcomeCounts) agree(t testing.TB, k *known, e [32]byte, der []byte, ne
 		switch {
 		case i%2 == 0:
 			if got != Valid {
-				t.Fatalf("a good signature beside (e = %x, %x) under %x came out as %d, want valid", e, der, k.point, got)
+				t.Fatalf("a good signature beside (e = %x, %x) under %x came out as %d, want valid",
+					e, der, k.point, got)
 			}
 		case got == Undecided:
 			n.batchUndecided++

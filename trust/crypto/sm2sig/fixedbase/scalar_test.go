@@ -39,7 +39,12 @@ func TestScalar(t *testing.T) {
 }
 
 func TestReduced(t *testing.T) {
-	for _, n := range append(edges(montgomery), bigN, new(big.Int).Add(bigN, big.NewInt(1)), new(big.Int).Sub(bigN, big.NewInt(1))) {
+	for _, n := range append(
+		edges(montgomery),
+		bigN,
+		new(big.Int).Add(bigN, big.NewInt(1)),
+		new(big.Int).Sub(bigN, big.NewInt(1)),
+	) {
 		in := n.FillBytes(make([]byte, 32))
 		want := mod(new(big.Int).Set(n), bigN)
 		if got := integerOf(reduced(in)); got.Cmp(want) != 0 {

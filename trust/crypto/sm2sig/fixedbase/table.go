@@ -27,7 +27,8 @@ type Table struct {
 // point is not on the curve.
 func NewTable(point []byte, window int) (*Table, error) {
 	if window < minWindow || window > maxWindow {
-		return nil, fmt.Errorf("making a table of a key: windows of %d bits, want %d to %d", window, minWindow, maxWindow)
+		return nil, fmt.Errorf("making a table of a key: windows of %d bits, want %d to %d",
+			window, minWindow, maxWindow)
 	}
 	if len(point) != PointSize {
 		return nil, fmt.Errorf("making a table of a key: a point of %d bytes, want %d", len(point), PointSize)

@@ -40,7 +40,11 @@ func TestAgainstLibrary(t *testing.T) {
 	neighbour := goodCheck(t)
 	var n outcomeCounts
 	for i := range 24 {
-		k := newKnown(t, new(big.Int).Add(below(new(big.Int).Sub(bigN, big.NewInt(1))), big.NewInt(1)), windows[i%len(windows)])
+		k := newKnown(
+			t,
+			new(big.Int).Add(below(new(big.Int).Sub(bigN, big.NewInt(1))), big.NewInt(1)),
+			windows[i%len(windows)],
+		)
 		for range 20 {
 			e, r, valid := k.made(t, below(bigN), below(bigN))
 			der := derOf(r, below(bigN))
@@ -68,7 +72,14 @@ func TestEdgesOfTheOrder(t *testing.T) {
 	neighbour := goodCheck(t)
 	var n outcomeCounts
 	values := []*big.Int{}
-	for _, base := range []*big.Int{new(big.Int), new(big.Int).Rsh(bigN, 1), bigN, bigP, montgomery, new(big.Int).Sub(bigP, bigN)} {
+	for _, base := range []*big.Int{
+		new(big.Int),
+		new(big.Int).Rsh(bigN, 1),
+		bigN,
+		bigP,
+		montgomery,
+		new(big.Int).Sub(bigP, bigN),
+	} {
 		for d := int64(-3); d <= 3; d++ {
 			values = append(values, new(big.Int).Add(base, big.NewInt(d)))
 		}
@@ -101,7 +112,12 @@ func TestProvoked(t *testing.T) {
 		for i := range int64(40) {
 			s := new(big.Int).Lsh(big.NewInt(1+i%9), uint(i/9*12))
 			half := mod(new(big.Int).Mul(s, inverse), bigN)
-			for _, u := range []*big.Int{half, new(big.Int).Sub(bigN, half), big.NewInt(i + 1), new(big.Int).Sub(bigN, big.NewInt(i+1))} {
+			for _, u := range []*big.Int{
+				half,
+				new(big.Int).Sub(bigN, half),
+				big.NewInt(i + 1),
+				new(big.Int).Sub(bigN, big.NewInt(i+1)),
+			} {
 				e, r, valid := k.made(t, s, u)
 				if got := n.agree(t, k, e, derOf(r, s), neighbour); got != valid {
 					t.Errorf("d = %s, s = %x, t = %x: verifies = %v, want %v", d, s, u, got, valid)
@@ -216,7 +232,11 @@ func BenchmarkVerify(b *testing.B) {
 	k := newKnown(b, number(sampleD), KeyWindow)
 	checks := make([]Check, 8*batchSize)
 	for i := range checks {
-		checks[i] = Check{k.tables[0], digest(below(bigN)), Signature{scalar(words(below(bigN))), scalar(words(below(bigN)))}}
+		checks[i] = Check{
+			k.tables[0],
+			digest(below(bigN)),
+			Signature{scalar(words(below(bigN))), scalar(words(below(bigN)))},
+		}
 	}
 	b.Run("library", func(b *testing.B) {
 		e := digest(number(sampleE))

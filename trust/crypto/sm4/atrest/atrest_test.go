@@ -127,7 +127,12 @@ func TestKnownAnswer(t *testing.T) {
 	file := must(hex.DecodeString("4855544f4e47534d3447434d000000010000000000000000104c7483013b8930" +
 		"000102030405060708090a0b0c0d0e0f1011121314151617e64bd9d153b67b60f518a37c9efa4d7240039c52" +
 		"0006a9e426d762e711270e8a10f5dc97cfd5e86ad1883d6a2a44a44c0000df2bd07a132712bef2274418975940e276777c8f"))
-	k := &Keys{[]secret{{file[:saltAt], [32]byte(must(hex.DecodeString("6d52ff06c7fd983916388a0c8a10d090b603e1b5b324325f1a0c25cd5e0d6bb1")))}}}
+	k := &Keys{
+		[]secret{{
+			file[:saltAt],
+			[32]byte(must(hex.DecodeString("6d52ff06c7fd983916388a0c8a10d090b603e1b5b324325f1a0c25cd5e0d6bb1"))),
+		}},
+	}
 	if got, err := k.Decrypt(file, "p"); string(got) != "hutong" {
 		t.Errorf("Open = %q, %v, want hutong", got, err)
 	}

@@ -130,7 +130,8 @@ func KeyOf(data []byte) (string, error) {
 
 // Unfinished reports whether data is what a crash can leave of a new file: zeros, or a part of a header.
 func Unfinished(data []byte) bool {
-	return len(bytes.TrimLeft(data, "\x00")) == 0 || (len(data) < HeaderSize && bytes.HasPrefix([]byte(magic), data[:min(len(data), idAt)]))
+	return len(bytes.TrimLeft(data, "\x00")) == 0 ||
+		(len(data) < HeaderSize && bytes.HasPrefix([]byte(magic), data[:min(len(data), idAt)]))
 }
 
 // Check reports whether k fits the header at the start of data. Plain data fits a nil k. The error wraps ErrKey, ErrPlain or ErrAltered.

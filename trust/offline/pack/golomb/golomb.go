@@ -71,7 +71,8 @@ func Decode(count uint32, code []byte) (Set, error) {
 		}
 		value += r.read(remainderBits)
 		if r.at > size || value >= uint64(count)*FalseHitOneIn {
-			return Set{}, trust.Refuse(trust.Malformed, "set: subject %d of %d is truncated or out of range", i+1, count)
+			return Set{}, trust.Refuse(trust.Malformed, "set: subject %d of %d is truncated or out of range",
+				i+1, count)
 		}
 		values[i] = value
 	}

@@ -84,7 +84,11 @@ func TestDamagedCodeIsRefused(t *testing.T) {
 			t.Errorf("Decode accepts %d of %d bytes", n, len(code))
 		}
 	}
-	for name, code := range map[string][]byte{"trailing byte": {0, 0, 0, 0}, "padding": {0, 0, 1}, "out of range": {0xc0, 0, 0}} {
+	for name, code := range map[string][]byte{
+		"trailing byte": {0, 0, 0, 0},
+		"padding":       {0, 0, 1},
+		"out of range":  {0xc0, 0, 0},
+	} {
 		if _, err := Decode(1, code); err == nil {
 			t.Errorf("%s: Decode succeeds", name)
 		}

@@ -26,13 +26,18 @@ func Side(t testing.TB, leaves [][]byte) statuslog.LogSide {
 	return statuslog.LogSide{
 		Log: national.LogState{Size: tree.Size(), Root: tree.Root()},
 		Leaf: func(index uint64) (statuslog.Inclusion, error) {
-			path, err := statuslog.SubtreePath(0, index, tree.Size(), func(level uint, index uint64) (trust.Digest, error) {
-				d, ok := nodes[place{level, index}]
-				if !ok {
-					return d, fmt.Errorf("no node %d of level %d in a log of %d leaves", index, level, tree.Size())
-				}
-				return d, nil
-			})
+			path, err := statuslog.SubtreePath(
+				0,
+				index,
+				tree.Size(),
+				func(level uint, index uint64) (trust.Digest, error) {
+					d, ok := nodes[place{level, index}]
+					if !ok {
+						return d, fmt.Errorf("no node %d of level %d in a log of %d leaves", index, level, tree.Size())
+					}
+					return d, nil
+				},
+			)
 			if err != nil {
 				return statuslog.Inclusion{}, err
 			}

@@ -48,12 +48,14 @@ func (c *canvas) path(p pen, o outline) {
 	if p.stroke != "" {
 		paint = fmt.Sprintf(`LineWidth="%s"><ofd:StrokeColor Value="%s"/>`, number(p.width), p.stroke)
 	}
-	c.add("PathObject", `Boundary="%s" %s<ofd:AbbreviatedData>%s</ofd:AbbreviatedData>`, c.box, paint, strings.TrimSpace(string(o)))
+	c.add("PathObject", `Boundary="%s" %s<ofd:AbbreviatedData>%s</ofd:AbbreviatedData>`,
+		c.box, paint, strings.TrimSpace(string(o)))
 }
 
 func (c *canvas) image(x, y, width, height float64, jpeg []byte) {
 	c.jpeg = jpeg
-	c.add("ImageObject", `Boundary="%g %g %g %g" CTM="%[3]g 0 0 %[4]g 0 0" ResourceID="%d">`, x, y, width, height, imageID)
+	c.add("ImageObject", `Boundary="%g %g %g %g" CTM="%[3]g 0 0 %[4]g 0 0" ResourceID="%d">`,
+		x, y, width, height, imageID)
 }
 
 // A font is a way to set 宋体.
@@ -106,8 +108,20 @@ func (c *canvas) text(x, y float64, f font, room float64, text string) {
 	}
 	sin, cos := math.Sincos(f.angle)
 	matrix := strings.TrimSpace(fmt.Sprintf("%v%v%v", point{cos, sin}, point{-sin, cos}, point{x, y}))
-	c.add("TextObject", `Boundary="%s" CTM="%s" Font="%d" Size="%s" Weight="%d" Alpha="%d"><ofd:FillColor Value="%s"/>`+
-		`<ofd:TextCode X="0" Y="0"%s>%s</ofd:TextCode>`, c.box, matrix, fontID, number(f.size), weight, cmp.Or(f.alpha, 255), f.colour, deltas, escaped(text))
+	c.add(
+		"TextObject",
+		`Boundary="%s" CTM="%s" Font="%d" Size="%s" Weight="%d" Alpha="%d"><ofd:FillColor Value="%s"/>`+
+			`<ofd:TextCode X="0" Y="0"%s>%s</ofd:TextCode>`,
+		c.box,
+		matrix,
+		fontID,
+		number(f.size),
+		weight,
+		cmp.Or(f.alpha, 255),
+		f.colour,
+		deltas,
+		escaped(text),
+	)
 }
 
 // centred is text with x in the middle of the line.
@@ -131,17 +145,37 @@ func (c *canvas) files(metadata []string) ofdbuild.Files {
 	files := ofdbuild.Document(safe...)
 	media := ""
 	write := func(name, root, format string, args ...any) {
-		files = files.With(name, fmt.Appendf(nil, `%s<ofd:%s xmlns:ofd="http://www.ofdspec.org/2016"%s</ofd:%[2]s>`, xml.Header, root, fmt.Sprintf(format, args...)))
+		files = files.With(
+			name,
+			fmt.Appendf(nil, `%s<ofd:%s xmlns:ofd="http://www.ofdspec.org/2016"%s</ofd:%[2]s>`,
+				xml.Header, root, fmt.Sprintf(format, args...)),
+		)
 	}
 	if c.jpeg != nil {
 		files = files.With("Doc_0/Res/Portrait.jpg", c.jpeg)
-		media = fmt.Sprintf(`<ofd:MultiMedias><ofd:MultiMedia ID="%d" Type="Image" Format="JPEG"><ofd:MediaFile>Portrait.jpg</ofd:MediaFile>`+
-			`</ofd:MultiMedia></ofd:MultiMedias>`, imageID)
+		media = fmt.Sprintf(
+			`<ofd:MultiMedias><ofd:MultiMedia ID="%d" Type="Image" Format="JPEG"><ofd:MediaFile>Portrait.jpg</ofd:MediaFile>`+
+				`</ofd:MultiMedia></ofd:MultiMedias>`,
+			imageID,
+		)
 	}
-	write("Doc_0/Document.xml", "Document", `><ofd:CommonData><ofd:MaxUnitID>%d</ofd:MaxUnitID><ofd:PageArea><ofd:PhysicalBox>%s</ofd:PhysicalBox>`+
-		`</ofd:PageArea><ofd:PublicRes>PublicRes.xml</ofd:PublicRes></ofd:CommonData>`+
-		`<ofd:Pages><ofd:Page ID="%d" BaseLoc="Pages/Page_0/Content.xml"/></ofd:Pages>`, c.lastID, c.box, pageID)
-	write("Doc_0/PublicRes.xml", "Res", ` BaseLoc="Res"><ofd:Fonts><ofd:Font ID="%d" FontName="宋体" FamilyName="宋体"/></ofd:Fonts>%s`, fontID, media)
-	write(ofdbuild.PageFile, "Page", `><ofd:Content><ofd:Layer ID="%d">%s</ofd:Layer></ofd:Content>`, layerID, c.objects.String())
+	write(
+		"Doc_0/Document.xml",
+		"Document",
+		`><ofd:CommonData><ofd:MaxUnitID>%d</ofd:MaxUnitID><ofd:PageArea><ofd:PhysicalBox>%s</ofd:PhysicalBox>`+
+			`</ofd:PageArea><ofd:PublicRes>PublicRes.xml</ofd:PublicRes></ofd:CommonData>`+
+			`<ofd:Pages><ofd:Page ID="%d" BaseLoc="Pages/Page_0/Content.xml"/></ofd:Pages>`,
+		c.lastID,
+		c.box,
+		pageID,
+	)
+	write(
+		"Doc_0/PublicRes.xml",
+		"Res",
+		` BaseLoc="Res"><ofd:Fonts><ofd:Font ID="%d" FontName="宋体" FamilyName="宋体"/></ofd:Fonts>%s`,
+		fontID, media,
+	)
+	write(ofdbuild.PageFile, "Page", `><ofd:Content><ofd:Layer ID="%d">%s</ofd:Layer></ofd:Content>`,
+		layerID, c.objects.String())
 	return files
 }

@@ -124,7 +124,12 @@ func (c *canvas) frame() {
 	ring := func(margin float64) outline { return rectangle(margin, margin, Width-2*margin, Height-2*margin) }
 	c.path(pen{stroke: mint, width: band}, ring(middle))
 	var waves, squares, dots outline
-	corners := []point{{middle, middle}, {Width - middle, middle}, {Width - middle, Height - middle}, {middle, Height - middle}}
+	corners := []point{
+		{middle, middle},
+		{Width - middle, middle},
+		{Width - middle, Height - middle},
+		{middle, Height - middle},
+	}
 	for i, from := range corners {
 		to := corners[(i+1)%len(corners)]
 		length := math.Hypot(to.x-from.x, to.y-from.y)
@@ -150,7 +155,10 @@ func (c *canvas) frame() {
 func (c *canvas) heading(title string) {
 	c.centred(Width/2, 30, font{size: 10.5, colour: green, bold: true, spacing: 2.5}, 160, title)
 	c.centred(Width/2, 39, font{size: 3.2, colour: gold, spacing: 0.6}, 60, "样本，不作为任何凭证")
-	c.path(pen{stroke: gold, width: 0.25}, line(point{42, 37.9}, point{80, 37.9})+line(point{130, 37.9}, point{168, 37.9}))
+	c.path(
+		pen{stroke: gold, width: 0.25},
+		line(point{42, 37.9}, point{80, 37.9})+line(point{130, 37.9}, point{168, 37.9}),
+	)
 }
 
 func (c *canvas) rows(fields [][]string) {
@@ -175,5 +183,11 @@ func (c *canvas) rows(fields [][]string) {
 
 // mark writes 样本 SPECIMEN across the page.
 func (c *canvas) mark() {
-	c.text(46, 119, font{size: 15, colour: red, alpha: 60, bold: true, spacing: 1.2, angle: -0.4}, Width, "样本 SPECIMEN")
+	c.text(
+		46,
+		119,
+		font{size: 15, colour: red, alpha: 60, bold: true, spacing: 1.2, angle: -0.4},
+		Width,
+		"样本 SPECIMEN",
+	)
 }

@@ -19,9 +19,26 @@ import (
 const markup = `<b a="1">&`
 
 var driving = []string{
-	"ZZBS", "1.2.156.3005.2.11100000000013127D009.11310000002420000X.20260001.001.X", "证照名称", "机动车驾驶证", "持证主体", "王𠅤明",
-	"持证主体代码", "310101199003070011", "准驾车型", "C1", "备注", markup, "证照有效期起始日期", "20250101", "证照有效期截止日期", "20301231",
-	"证照颁发机构", "示例市行政审批局", "证照颁发日期", "20250101",
+	"ZZBS",
+	"1.2.156.3005.2.11100000000013127D009.11310000002420000X.20260001.001.X",
+	"证照名称",
+	"机动车驾驶证",
+	"持证主体",
+	"王𠅤明",
+	"持证主体代码",
+	"310101199003070011",
+	"准驾车型",
+	"C1",
+	"备注",
+	markup,
+	"证照有效期起始日期",
+	"20250101",
+	"证照有效期截止日期",
+	"20301231",
+	"证照颁发机构",
+	"示例市行政审批局",
+	"证照颁发日期",
+	"20250101",
 }
 
 func TestSpecimenVerifiesAndKeepsMarkupAsText(t *testing.T) {
@@ -59,7 +76,11 @@ func TestSpecimenIsDrawnInFull(t *testing.T) {
 		t.Fatalf("Page(1) = %+v, %v, want A5 with nothing omitted", page, err)
 	}
 	svg := page.SVG()
-	for what, part := range map[string]string{"the portrait": "image/jpeg", "𠅤": "&#131428;", "the seal's 章": "&#31456;"} {
+	for what, part := range map[string]string{
+		"the portrait": "image/jpeg",
+		"𠅤":            "&#131428;",
+		"the seal's 章": "&#31456;",
+	} {
 		if !bytes.Contains(svg, []byte(part)) {
 			t.Errorf("the page lacks %s", what)
 		}

@@ -74,7 +74,16 @@ func layers(seed uint32) []layer {
 		{ellipse(0.68, 1.84, 0.1, 0.18).mirrored(), shade, 0},
 		{face, skin, 0},
 		{ellipse(0.4, 2.05, 0.1, 0.08).mirrored(), 0xf1bfa4, 0.25},
-		{ellipse(0, 1.3, 0.74, 0.62).without(ellipse(0.2, 1.75, 0.5, 0.62)).without(ellipse(-0.08, 1.85, 0.57, 0.58)), hair, 0},
+		{
+			ellipse(
+				0,
+				1.3,
+				0.74,
+				0.62,
+			).without(ellipse(0.2, 1.75, 0.5, 0.62)).without(ellipse(-0.08, 1.85, 0.57, 0.58)),
+			hair,
+			0,
+		},
 		{arch(0.29, 1.61, 0.17, 0.08, 0.04).mirrored(), hair, 0},
 		{eye.mirrored(), 0xffffff, 0},
 		{ellipse(0.275, 1.745, 0.062, 0.066).within(eye).mirrored(), 0x35241e, 0},
